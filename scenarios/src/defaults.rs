@@ -51,7 +51,8 @@ fn describe(
     prefix: &str,
     versions: &[(impl std::fmt::Display, impl serde::Serialize)],
 ) -> Defaults {
-    let (mut defaults, mut before) = (Defaults::new(), toml::Table::new());
+    let mut defaults = Defaults::new();
+    let mut before = toml::Table::new();
     for (version, settings) in versions {
         let Settings(values) = Settings::of(settings);
         for (name, value) in values
@@ -62,7 +63,8 @@ fn describe(
                 Some(-1 | MILLIS_MAX..) => "no limit".to_owned(),
                 _ => format!("`{}`", serde_json::json!(value)),
             };
-            (defaults.entry(name.clone()))
+            defaults
+                .entry(name.clone())
                 .and_modify(|text| *text += &format!("; {value} from {prefix}{version} on"))
                 .or_insert(value);
         }

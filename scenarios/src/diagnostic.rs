@@ -32,7 +32,8 @@ pub struct Diagnostic {
 impl LoadError {
     /// Returns an error that concerns a whole file, or an option.
     pub fn in_file(file: &str, message: impl Into<String>, help: Option<String>) -> Self {
-        let (file, message) = (file.to_owned(), message.into());
+        let file = file.to_owned();
+        let message = message.into();
         LoadError(Box::new(Diagnostic {
             file,
             message,

@@ -244,10 +244,8 @@ impl<Q: Quantity> Parser<'_, Q> {
     ) -> Result<Typed<Q>, Problem> {
         let (first, second) = (self.convert(left)?, self.convert(right)?);
         let units = (first.1, second.1);
-        let (first, second) = (
-            adopt(first, operator, units.1),
-            adopt(second, operator, units.0),
-        );
+        let first = infer_unit(first, operator, units.1);
+        let second = infer_unit(second, operator, units.0);
         let Some(unit) = operator.unit(first.1, second.1) else {
             let help = match units {
                 (Unit::Time, Unit::Number) | (Unit::Number, Unit::Time) => {
@@ -312,7 +310,7 @@ fn constant<Q>(value: i64, unit: Unit) -> Typed<Q> {
 }
 
 /// Gives a plain number the unit that fits the `other` operand. Only 0 can become a duration or a rate.
-fn adopt<Q>(operand: Typed<Q>, operator: Operator, other: Unit) -> Typed<Q> {
+fn infer_unit<Q>(operand: Typed<Q>, operator: Operator, other: Unit) -> Typed<Q> {
     let Expression::Constant(value, Unit::Number) = operand.0 else {
         return operand;
     };

@@ -46,7 +46,11 @@ impl FileKind {
     }
 
     fn of_text(text: &str) -> Option<FileKind> {
-        let lines = || (text.lines().map(str::trim)).filter(|line| !line.starts_with('#'));
+        let lines = || {
+            text.lines()
+                .map(str::trim)
+                .filter(|line| !line.starts_with('#'))
+        };
         let has_line = |start: &str| lines().any(|line| line.starts_with(start));
         let keys = || {
             let top_level = lines().take_while(|line| !line.starts_with('['));
@@ -100,7 +104,9 @@ impl FileKind {
     /// For the first file, if all are of other kinds.
     pub fn check_any(self, paths: &[PathBuf]) -> Result<(), LoadError> {
         let results = paths.iter().map(|path| self.check(path));
-        (results.reduce(|first, next| next.or(first))).unwrap_or(Ok(()))
+        results
+            .reduce(|first, next| next.or(first))
+            .unwrap_or(Ok(()))
     }
 
     /// Replaces an error about a file if the file is of another kind. A file of no known kind may

@@ -7,7 +7,7 @@ use isrlab_sim::protocol::timestamp::Compression;
 use itertools::Itertools;
 
 use crate::build::range_notes;
-use crate::build::settings::{has_effect, has_setting};
+use crate::build::supported::{has_effect, has_setting};
 use crate::file::{Mirror, ScenarioFile};
 use crate::layer::{Layer, LayerKind};
 use crate::properties::{
@@ -25,7 +25,8 @@ impl Scenario {
     /// could mean either brokers or clients. They also account for the files of
     /// [`Scenario::with_properties`], and name surprising values of the scenario itself.
     pub fn notes(&self, axes: &[Axis]) -> Vec<String> {
-        let (mut notes, mut useless) = (Vec::new(), Vec::new());
+        let mut notes = Vec::new();
+        let mut useless = Vec::new();
         for (index, cell) in self.sample_cells(axes).enumerate() {
             if index == 0 {
                 notes.extend(cell.override_notes());
@@ -163,7 +164,8 @@ impl Scenario {
     }
 
     fn file_notes(&self) -> Vec<String> {
-        let (mut notes, file) = (Vec::new(), self.file());
+        let mut notes = Vec::new();
+        let file = self.file();
         let specs = self
             .selected()
             .iter()

@@ -15,7 +15,7 @@ use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
 
 use crate::build::rules::{self, OwnRule, ProfileError};
-use crate::build::{Blueprint, InputFile, Recordings, Scope, settings};
+use crate::build::{Blueprint, InputFile, InputFiles, Scope, supported};
 use crate::diagnostic::{LoadError, Problem};
 use crate::document::Document;
 use crate::expect::{Check, Expectation, ExpectationObserver, Run, Verdict};
@@ -39,6 +39,13 @@ const RUN_KEYS: [&str; 5] = [
     "compare",
     "expectations.scope",
 ];
+
+/// Whether overrides have changed the cluster of the file.
+#[derive(PartialEq)]
+enum Cluster {
+    AsWritten,
+    Changed,
+}
 
 /// The profiles that will run. Overrides are checked only under these.
 #[derive(Clone, Debug)]
@@ -87,7 +94,7 @@ pub(crate) struct Input {
     pub sources: Sources,
     /// For [`Scenario::with_file`], whose `sources` have no text: its layer, written when it is first needed.
     built: Option<OnceLock<[Layer; 1]>>,
-    recordings: Recordings,
+    inputs: InputFiles,
     selection: Selection,
     /// The files of `--properties`, for notes. Runs depend only on the layers.
     pub properties: Arc<Properties>,
@@ -121,7 +128,7 @@ impl Scenario {
                 suggest_library_name(name),
             ));
         };
-        load_text(&entry.origin(), entry.text, Recordings::default())
+        load_text(&entry.origin(), entry.text, InputFiles::default())
     }
 
     /// Reads a scenario file. Recorded files must be in its folder.
@@ -133,13 +140,13 @@ impl Scenario {
     }
 
     fn from_file(path: &Path, allow_outside: bool) -> Result<Scenario, LoadError> {
-        let recordings = Recordings {
+        let inputs = InputFiles {
             folder: path.parent().map(Path::to_owned),
             allow_outside,
             files: vec![],
         };
         read_file(path, "a scenario file", suggest_library_name)
-            .and_then(|text| load_text(&path.display().to_string(), &text, recordings))
+            .and_then(|text| load_text(&path.display().to_string(), &text, inputs))
             .map_err(|error| FileKind::Scenario.explain(path, error))
     }
 
@@ -152,11 +159,11 @@ impl Scenario {
         let folder = Path::new(origin)
             .parent()
             .filter(|folder| !folder.as_os_str().is_empty());
-        let recordings = Recordings {
+        let inputs = InputFiles {
             folder: folder.map(Path::to_owned),
-            ..Recordings::default()
+            ..InputFiles::default()
         };
-        load_text(origin, text, recordings)
+        load_text(origin, text, inputs)
     }
 
     /// Restores a scenario from its [layers](Scenario::layers), its [inputs](Scenario::inputs) and
@@ -173,13 +180,13 @@ impl Scenario {
         let (first, rest) = layers
             .split_first()
             .ok_or_else(|| refuse("has no layers".into()))?;
-        let recordings = Recordings {
+        let inputs = InputFiles {
             files,
-            ..Recordings::default()
+            ..InputFiles::default()
         };
         let (rules, overrides): (Vec<_>, Vec<_>) =
             rest.iter().cloned().partition(|it| it.key().is_none());
-        let scenario = load_text(&first.file, &first.text, recordings)?.with_layers(rules)?;
+        let scenario = load_text(&first.file, &first.text, inputs)?.with_layers(rules)?;
         let profiles: Result<_, _> = profiles.iter().map(|name| scenario.profile(name)).collect();
         let selection = Selection::Given(profiles.map_err(|error| refuse(error.to_string()))?);
         scenario.select(selection).with_layers(overrides)
@@ -201,7 +208,7 @@ impl Scenario {
     pub fn with_file(&self, file: ScenarioFile) -> Result<Scenario, LoadError> {
         let input = Input {
             built: Some(OnceLock::new()),
-            ..Input::new(self.origin(), "", self.input.recordings.clone())
+            ..Input::new(self.origin(), "", self.input.inputs.clone())
         };
         let document = Document::check(file.to_value()?, None, SchemaNode::root());
         input.build(document, Scope::FILE)
@@ -287,7 +294,7 @@ impl Scenario {
 
     /// Whether other layers produce the same runs and have the same `expectations.scope`.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
-        let Ok(other) = &self.reload(layers, false) else {
+        let Ok(other) = &self.reload(layers, Cluster::Changed) else {
             return false;
         };
         let as_written = |scenario: &Scenario| {
@@ -295,7 +302,10 @@ impl Scenario {
         };
         let (file, other_file) = (self.file(), other.file());
         // In a random cluster, even a default value replaces a random one.
-        let is_random = (file.fuzz.as_ref()).is_some_and(|fuzz| fuzz.random_cluster == Some(true));
+        let is_random = file
+            .fuzz
+            .as_ref()
+            .is_some_and(|fuzz| fuzz.random_cluster == Some(true));
         (self.seed(), self.sample_every(), self.profiles())
             == (other.seed(), other.sample_every(), other.profiles())
             && as_written(self) == as_written(other)
@@ -333,7 +343,7 @@ impl Scenario {
         layers.sort_by_key(Layer::kind);
         let keeps_cluster = |layer: &Layer| layer.key().is_none_or(|key| RUN_KEYS.contains(&key));
         if !layers.iter().all(keeps_cluster) {
-            let changed = self.reload(layers.clone(), false)?;
+            let changed = self.reload(layers.clone(), Cluster::Changed)?;
             // Overrides that repeat the values of the file leave the cluster as written.
             let needs_as_written = changed
                 .expectations()
@@ -344,12 +354,12 @@ impl Scenario {
                 return Ok(changed);
             }
         }
-        self.reload(layers, true)
+        self.reload(layers, Cluster::AsWritten)
     }
 
-    fn reload(&self, layers: Vec<Layer>, as_written: bool) -> Result<Scenario, LoadError> {
+    fn reload(&self, layers: Vec<Layer>, cluster: Cluster) -> Result<Scenario, LoadError> {
         let scope = Scope {
-            as_written,
+            as_written: cluster == Cluster::AsWritten,
             compare: Some(&self.written_compare),
         };
         let input = Input {
@@ -396,12 +406,12 @@ impl Scenario {
     /// Returns the recorded files that it reads. Each is read once, so that all cells of a sweep get the
     /// same content.
     pub fn inputs(&self) -> &[InputFile] {
-        &self.input.recordings.files
+        &self.input.inputs.files
     }
 
     /// Whether [`Scenario::load`] has allowed recorded files outside its folder.
     pub fn allows_outside_files(&self) -> bool {
-        self.input.recordings.allow_outside
+        self.input.inputs.allow_outside
     }
 
     /// Returns the values of all layers, merged.
@@ -414,7 +424,7 @@ impl Scenario {
         let mut file = self.file().clone();
         file.settings = file
             .settings
-            .map(|_| settings::under(&self.blueprint, profile));
+            .map(|_| supported::settings_under(&self.blueprint, profile));
         file
     }
 
@@ -426,7 +436,8 @@ impl Scenario {
     /// # Errors
     /// If only some of the profiles have a setting of `--properties`. A file cannot express that.
     pub fn merged_text(&self) -> Result<String, LoadError> {
-        let (mut file, profiles) = (self.file().clone(), self.selected());
+        let mut file = self.file().clone();
+        let profiles = self.selected();
         file.compare = profiles.iter().map(|it| it.name().into()).collect();
         for (table, expectation) in file.expectations.iter_mut().zip(self.expectations()) {
             let under = profiles.iter().filter(|it| expectation.applies_to(it));
@@ -543,7 +554,7 @@ impl Scenario {
     /// Checks the expectations that apply to `profile` after a run that `observer` watched.
     ///
     /// Expectations assume the `duration` in the file. If an override changed it, and that alone
-    /// can explain a mismatch, the verdict is "not tested" instead of a failure.
+    /// can explain a mismatch, the verdict is undecided instead of a failure.
     pub fn evaluate(
         &self,
         profile: &Profile,
@@ -573,16 +584,16 @@ impl ExpectationObserver {
     }
 }
 
-fn load_text(origin: &str, text: &str, recordings: Recordings) -> Result<Scenario, LoadError> {
-    Input::new(origin, text, recordings).load(Scope::FILE)
+fn load_text(origin: &str, text: &str, inputs: InputFiles) -> Result<Scenario, LoadError> {
+    Input::new(origin, text, inputs).load(Scope::FILE)
 }
 
 impl Input {
-    fn new(origin: &str, text: &str, recordings: Recordings) -> Self {
+    fn new(origin: &str, text: &str, inputs: InputFiles) -> Self {
         Input {
             sources: Sources(vec![Layer::scenario(origin, text)]),
             built: None,
-            recordings,
+            inputs,
             selection: Selection::Given(Vec::new()),
             properties: Arc::default(),
         }
@@ -591,7 +602,8 @@ impl Input {
     fn resolve(&self, problem: Problem) -> LoadError {
         let mut error = problem.resolve(&self.sources);
         if self.built.is_some() {
-            (error.0.position, error.0.snippet) = (None, None);
+            error.0.position = None;
+            error.0.snippet = None;
         }
         error
     }
@@ -613,10 +625,10 @@ impl Input {
             properties,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
-        let blueprint = Blueprint::new(file, root, properties, &mut self.recordings, scope);
+        let blueprint = Blueprint::new(file, root, properties, &mut self.inputs, scope);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;
-        settings::check_properties(&blueprint).map_err(resolve)?;
+        supported::check_properties(&blueprint).map_err(resolve)?;
         let mut checked = None;
         for profile in self.selection.among(&blueprint.compare) {
             checked = Some(Arc::new((

@@ -170,7 +170,7 @@ impl SchemaNode {
 
     /// Returns the schema of an element of an array or a map; for other values, their own.
     fn element(self) -> Self {
-        (self.subschema("items"))
+        self.subschema("items")
             .or(self.subschema("additionalProperties"))
             .unwrap_or(self)
     }

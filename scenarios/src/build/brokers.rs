@@ -20,7 +20,7 @@ pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSp
             .and_then(|it| it.get::<u32>("num.io.threads"));
         set(&mut spec.io_threads, threads);
         if let Some(table) = &file.machine {
-            limit(&mut spec.machine, table);
+            apply_limits(&mut spec.machine, table);
         }
         spec
     };
@@ -80,8 +80,9 @@ fn assign_racks(
             return root.refuse("racks", message, "the racks of all brokers");
         }
     }
-    let find = |has_rack| brokers.iter().find(|it| it.rack.is_some() == has_rack);
-    if let (Some(with), Some(without)) = (find(true), find(false)) {
+    let with = brokers.iter().find(|it| it.rack.is_some());
+    let without = brokers.iter().find(|it| it.rack.is_none());
+    if let (Some(with), Some(without)) = (with, without) {
         let message = format!(
             "gives broker {} a rack, but not broker {}",
             with.id, without.id
@@ -96,7 +97,7 @@ fn assign_racks(
 }
 
 /// Applies the table's values to those in `machine`.
-fn limit(machine: &mut MachineSpec, table: &Machine) {
+fn apply_limits(machine: &mut MachineSpec, table: &Machine) {
     let both = table.network_bandwidth;
     set(
         &mut machine.inbound,
@@ -132,7 +133,7 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
         disk_throughput: table.disk_throughput,
         page_cache: table.page_cache,
     };
-    limit(&mut spec.machine, &machine);
+    apply_limits(&mut spec.machine, &machine);
     set(&mut spec.service_time, table.service_time);
     set(&mut spec.io_threads, table.num_io_threads);
     set(&mut spec.first_fetch, table.first_fetch.map(Duration::time));

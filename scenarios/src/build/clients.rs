@@ -12,7 +12,7 @@ use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 use itertools::Itertools;
 
-use super::{Blueprint, Recordings, claim_name, clock, mirror, or_millis, set, settings, storage};
+use super::{Blueprint, InputFiles, claim_name, clock, mirror, or_millis, set, settings, storage};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{
@@ -38,9 +38,10 @@ pub(super) fn producer_names(table: &Producer) -> Vec<String> {
 /// Returns the producers and clones in the order of the file, without their client settings.
 pub(super) fn producers(
     blueprint: &Blueprint,
-    recordings: &mut Recordings,
+    inputs: &mut InputFiles,
 ) -> Result<Vec<ProducerSpec>, Problem> {
-    let (mut producers, mut names) = (Vec::new(), HashSet::new());
+    let mut producers = Vec::new();
+    let mut names = HashSet::new();
     for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
         if producers.len() + table.count.unwrap_or(1) > PRODUCERS_MAX {
             return at.refuse(
@@ -63,7 +64,7 @@ pub(super) fn producers(
                 "a unique name",
             );
         }
-        let template = producer(blueprint, table, at, recordings)?;
+        let template = producer(blueprint, table, at, inputs)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
         producers.extend(table_names.into_iter().enumerate().map(|(clone, name)| {
             let partitioner = match table.partition {
@@ -108,7 +109,8 @@ fn check_client_partitions(
         spec::Partitioner::Partition(_) => 1,
         spec::Partitioner::RoundRobin | spec::Partitioner::Sticky(_) => partitions(producer.topic),
     });
-    let (written, mut read) = (written.sum::<u64>(), 0);
+    let written = written.sum::<u64>();
+    let mut read = 0;
     for (table, at) in blueprint.root.zip("consumer", &blueprint.file.consumers) {
         let topic = blueprint.topic(table.topic.as_deref(), at, "topic")?;
         read += table.partition.map_or(partitions(topic), |_| 1);
@@ -127,7 +129,7 @@ fn producer(
     blueprint: &Blueprint,
     table: &Producer,
     at: &Location,
-    recordings: &mut Recordings,
+    inputs: &mut InputFiles,
 ) -> Result<ProducerSpec, Problem> {
     let topic = blueprint.topic(table.topic.as_deref(), at, "topic")?;
     if let Some(Partitioner::Fixed(number)) = table.partition {
@@ -165,7 +167,7 @@ fn producer(
     set(&mut spec.record_bytes, table.record_bytes);
     let arrival_bytes = u64::from(spec.records_per_arrival) * u64::from(spec.record_bytes);
     spec.arrivals = match &table.arrivals {
-        Some(table) => arrivals(table, arrival_bytes, at.entry("arrivals"), recordings)?,
+        Some(table) => arrivals(table, arrival_bytes, at.entry("arrivals"), inputs)?,
         None => spec::Arrivals::Constant {
             first: Default::default(),
             interval: interval(table.rate, arrival_bytes, at)?.unwrap_or_default(),
@@ -217,17 +219,15 @@ fn arrivals(
     table: &Arrivals,
     arrival_bytes: u64,
     at: &Location,
-    recordings: &mut Recordings,
+    inputs: &mut InputFiles,
 ) -> Result<spec::Arrivals, Problem> {
     let gap = |key| {
         at.require_one_of([key, "rate"], &format!("`{key}` or `rate`"))?;
         let of_rate = interval(table.rate, arrival_bytes, at)?;
         Ok::<_, Problem>(of_rate.unwrap_or(or_millis(table.interval.or(table.mean), 0)))
     };
-    let (first, start) = (
-        table.first.unwrap_or_default(),
-        table.start.unwrap_or_default().time(),
-    );
+    let first = table.first.unwrap_or_default();
+    let start = table.start.unwrap_or_default().time();
     let until = table.until.map(Duration::time);
     Ok(match table.kind.unwrap_or_default() {
         ArrivalKind::Constant => spec::Arrivals::Constant {
@@ -248,7 +248,9 @@ fn arrivals(
             until,
         },
         ArrivalKind::OnOff => {
-            let (on, off, first) = (or_millis(table.on, 0), or_millis(table.off, 0), first.0);
+            let on = or_millis(table.on, 0);
+            let off = or_millis(table.off, 0);
+            let first = first.0;
             if first >= on {
                 let accepted = "less than `on`; otherwise no request would be sent";
                 return at.refuse(
@@ -273,7 +275,7 @@ fn arrivals(
             until,
         },
         ArrivalKind::Recorded => spec::Arrivals::Recorded {
-            arrivals: recordings.arrivals(table, at)?,
+            arrivals: inputs.arrivals(table, at)?,
         },
     })
 }
@@ -309,8 +311,9 @@ pub(super) fn producers_under(
         }
     }
     let mirrors = blueprint.root.zip("mirror", &blueprint.file.mirrors);
-    let tasks =
-        (mirrors.zip(&blueprint.lag.mirrors)).flat_map(|(it, spec)| vec![it; spec.tasks as usize]);
+    let tasks = mirrors
+        .zip(&blueprint.lag.mirrors)
+        .flat_map(|(it, spec)| vec![it; spec.tasks as usize]);
     for ((table, at), producer) in tasks.zip(remaining) {
         let defaults = ClientProfile::of_mirror(profile).producer;
         producer.settings = producer_settings(Mirror::PRODUCER, &table.settings, defaults, at)?;
@@ -335,7 +338,7 @@ fn producer_settings(
     if idempotence == Some(true) {
         defaults.max_in_flight = defaults.max_in_flight.min(5);
     }
-    let mut settings = settings::apply_under(prefix, given, defaults, at)?;
+    let mut settings = settings::apply_with_prefix(prefix, given, defaults, at)?;
     // These two defaults give way to the other settings.
     if idempotence.is_none() {
         settings.enable_idempotence &=
@@ -346,7 +349,8 @@ fn producer_settings(
             .delivery_timeout
             .max(settings.linger + settings.request_timeout);
     }
-    let (batch, memory) = (settings.batch_size, settings.buffer_memory);
+    let batch = settings.batch_size;
+    let memory = settings.buffer_memory;
     if u64::from(batch) > memory && !settings.arrival_is_request && !settings.rules.is_librdkafka {
         return at.refuse(
             &format!("{prefix}buffer.memory"),
@@ -411,7 +415,9 @@ pub(super) fn consumers(
                 },
             })
         });
-    let mirrors = (blueprint.root.zip("mirror", &blueprint.file.mirrors))
+    let mirrors = blueprint
+        .root
+        .zip("mirror", &blueprint.file.mirrors)
         .zip(&blueprint.lag.mirrors)
         .map(|((table, at), spec)| mirror::consumers(table, spec, profile, at))
         .flatten_ok();

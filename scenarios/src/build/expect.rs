@@ -39,10 +39,8 @@ impl Scope<'_> {
 }
 
 pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expectation>, Problem> {
-    let (default_scope, as_written) = (
-        blueprint.file.expectations_scope,
-        Some(ExpectationScope::AsWritten),
-    );
+    let default_scope = blueprint.file.expectations_scope;
+    let as_written = Some(ExpectationScope::AsWritten);
     let default_under =
         (default_scope == as_written).then(|| scope.compare.unwrap_or(&blueprint.listed).to_vec());
     let tables = blueprint.root.zip("expect", &blueprint.file.expectations);
@@ -59,7 +57,7 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
         let in_scope = scope.as_written || !is_as_written;
         Ok(Expectation {
             index,
-            that: table.that.clone(),
+            sentence: table.that.clone(),
             under: builder.under()?.or_else(|| default_under.clone()),
             is_as_written,
             in_scope,
@@ -68,7 +66,7 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
                 .as_ref()
                 .map(|text| builder.given(text))
                 .transpose()?,
-            of: table.of.clone(),
+            subject: table.of.clone(),
             check: match builder.check() {
                 Err(_) if !in_scope => Check::OutOfScope,
                 check => check?,
@@ -110,12 +108,17 @@ impl CheckBuilder<'_> {
     }
 
     fn given(&self, text: &str) -> Result<Condition<RunQuantity>, Problem> {
-        let faults = (self.blueprint.faults.iter().enumerate()).map(|(index, fault)| {
-            (
-                format!("fault(\"{}\")", fault.name),
-                RunQuantity::Fault(index),
-            )
-        });
+        let faults = self
+            .blueprint
+            .faults
+            .iter()
+            .enumerate()
+            .map(|(index, fault)| {
+                (
+                    format!("fault(\"{}\")", fault.name),
+                    RunQuantity::Fault(index),
+                )
+            });
         let is_plain = !text.contains("fault(\"") && !text.contains(['<', '>', '=']);
         with_help(
             condition(text, faults.chain(metric_names()), self.at.entry("given")),
@@ -141,7 +144,11 @@ impl CheckBuilder<'_> {
                 let partition = self
                     .blueprint
                     .global_partition(self.partition(self.table.of.as_deref())?);
-                Ok(Check::ViolatesAt(name, partition, self.sample_time(time)?))
+                Ok(Check::ViolatesAt {
+                    name,
+                    partition,
+                    at: self.sample_time(time)?,
+                })
             }
             (_, Some(name), None) => self.violates(name),
             _ if at.has("events") => {
@@ -187,7 +194,10 @@ impl CheckBuilder<'_> {
             .filter(|it| !it.is_self_check());
         let property = choose(name, guarantees, Property::name, self.at.entry("violates"));
         let property = with_help(property, did_you_mean(name, invariants()))?;
-        let cause = (self.table.cause.as_ref())
+        let cause = self
+            .table
+            .cause
+            .as_ref()
             .map(|it| choose(it, Cause::all(), Cause::name, self.at.entry("cause")));
         Ok(Check::Violates(property, cause.transpose()?))
     }
@@ -219,7 +229,10 @@ impl CheckBuilder<'_> {
             );
         }
         let Some(topic) = &self.table.of else {
-            return Ok(Check::Metrics(condition, None));
+            return Ok(Check::Metrics {
+                condition,
+                topic: None,
+            });
         };
         if let Some(metric) = condition.metrics().iter().find(|it| !it.per_topic) {
             let message = format!(
@@ -230,15 +243,15 @@ impl CheckBuilder<'_> {
                 .at
                 .refuse("of", message, "no `of`, or only metrics about timestamps");
         }
-        Ok(Check::Metrics(
+        Ok(Check::Metrics {
             condition,
-            Some(self.blueprint.topic(Some(topic), self.at, "of")?),
-        ))
+            topic: Some(self.blueprint.topic(Some(topic), self.at, "of")?),
+        })
     }
 
     fn sample(&self, text: &str, time: Duration) -> Result<Check, Problem> {
         let subject = self.subject()?;
-        if time.0.is_zero() && !matches!(subject, Subject::Partition(..)) {
+        if time.0.is_zero() && !matches!(subject, Subject::Partition { .. }) {
             let accepted = format!(
                 "{} or later, when lags are first sampled",
                 self.blueprint.sample_every
@@ -254,8 +267,10 @@ impl CheckBuilder<'_> {
         let mut ids = text
             .split('(')
             .filter_map(|it| it.split_once(')')?.0.parse().ok());
-        let absent =
-            ids.find(|id| matches!(&subject, Subject::Partition(_, all) if !all.contains(id)));
+        let absent = match &subject {
+            Subject::Partition { brokers, .. } => ids.find(|id| !brokers.contains(id)),
+            _ => None,
+        };
         let absent = absent.map(|id: i32| format!("broker {id} has no replica of this partition"));
         let condition = self.holds(text, names, help.or(absent))?;
         Ok(Check::Sample(SampleCheck {
@@ -266,7 +281,8 @@ impl CheckBuilder<'_> {
     }
 
     fn subject(&self) -> Result<Subject, Problem> {
-        let (blueprint, at) = (self.blueprint, self.at.entry("of"));
+        let blueprint = self.blueprint;
+        let at = self.at.entry("of");
         let of = self.table.of.as_deref().unwrap_or_default();
         let (reader, partition) = match of.rsplit_once(" on ") {
             Some((reader, name)) => (reader, Some(self.partition(Some(name))?)),
@@ -284,27 +300,27 @@ impl CheckBuilder<'_> {
         match Vec::from_iter(reader.split_whitespace())[..] {
             ["mirror", name, "by", rule] => {
                 let mirror = &mirrors[find("mirror", name, mirrors.iter().map(|it| &it.name), at)?];
-                Ok(Subject::Mirror(
-                    name.to_owned(),
-                    choose(rule, LagRule::NAMES, |name| name, at)?,
-                    index(&|source| mirror.partitions.iter().any(|it| it.0 == source))?,
-                ))
+                Ok(Subject::Mirror {
+                    name: name.to_owned(),
+                    rule: choose(rule, LagRule::NAMES, |name| name, at)?,
+                    partition: index(&|source| mirror.partitions.iter().any(|it| it.0 == source))?,
+                })
             }
             ["share-group", name] => {
                 let names = groups.iter().map(|it| &it.name);
                 let topic = groups[find("share-group", name, names, at)?].topic;
-                Ok(Subject::ShareGroup(
-                    name.into(),
-                    index(&|it| it.0 == topic)?,
-                ))
+                Ok(Subject::ShareGroup {
+                    name: name.into(),
+                    partition: index(&|it| it.0 == topic)?,
+                })
             }
             _ => {
                 let partition = self.partition(self.table.of.as_deref())?;
                 let brokers = blueprint.replicas(partition, &blueprint.faults);
-                Ok(Subject::Partition(
-                    blueprint.global_partition(partition),
+                Ok(Subject::Partition {
+                    index: blueprint.global_partition(partition),
                     brokers,
-                ))
+                })
             }
         }
     }
@@ -327,15 +343,16 @@ impl CheckBuilder<'_> {
         let Some(name) = name else {
             // If an override adds partitions, the expectation is still about the first one.
             let count = blueprint.root.entry("topic").element(0).entry("partitions");
-            return match topics.len() == 1
+            return if topics.len() == 1
                 && (topics[0].partitions.len() == 1 || count.span.is_override())
             {
-                true => Ok((0, 0)),
-                false => at.refuse(
+                Ok((0, 0))
+            } else {
+                at.refuse(
                     "of",
                     "is missing, and there are several partitions",
                     accepted,
-                ),
+                )
             };
         };
         match name
@@ -377,7 +394,8 @@ impl CheckBuilder<'_> {
     }
 
     fn events(&self) -> Result<Check, Problem> {
-        let (blueprint, partition) = (self.blueprint, self.partition(self.table.of.as_deref())?);
+        let blueprint = self.blueprint;
+        let partition = self.partition(self.table.of.as_deref())?;
         let replicas = blueprint.replicas(partition, &blueprint.faults);
         let series = self
             .at

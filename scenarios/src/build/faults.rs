@@ -6,7 +6,7 @@ use isrlab_sim::cluster::spec::{self, FaultSpec, LinkEnd, ThrottleSide, Trigger}
 use itertools::Itertools;
 
 use super::{
-    Blueprint, Recordings, check_replica, claim_name, find_or_only, or_millis, reassignment,
+    Blueprint, InputFiles, check_replica, claim_name, find_or_only, or_millis, reassignment,
 };
 use crate::diagnostic::Problem;
 use crate::document::Location;
@@ -14,9 +14,10 @@ use crate::file::{BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBr
 
 pub(super) fn build(
     blueprint: &Blueprint,
-    recordings: &mut Recordings,
+    inputs: &mut InputFiles,
 ) -> Result<Vec<FaultSpec>, Problem> {
-    let (mut faults, mut names) = (Vec::new(), HashSet::new());
+    let mut faults = Vec::new();
+    let mut names = HashSet::new();
     for (table, at) in blueprint.root.zip("fault", &blueprint.file.faults) {
         claim_name(&mut names, &table.name, "fault", at)?;
         let builder = FaultBuilder {
@@ -26,7 +27,7 @@ pub(super) fn build(
         };
         let mut fault = builder.resolve()?;
         if table.kind == FaultKind::Reassignment {
-            fault.reassignment = reassignment::build(blueprint, table, at, &faults, recordings)?;
+            fault.reassignment = reassignment::build(blueprint, table, at, &faults, inputs)?;
         }
         builder.check_times(&fault)?;
         faults.push(fault);
@@ -83,16 +84,18 @@ impl FaultBuilder<'_> {
             brokers: self.listed_brokers()?,
             broker: self.broker()?,
             client: self.client()?,
-            to: match table.to.is_empty() && !from.is_empty() {
-                true => self.other_nodes(&from),
-                false => self.nodes("to", &table.to)?,
+            to: if table.to.is_empty() && !from.is_empty() {
+                self.other_nodes(&from)
+            } else {
+                self.nodes("to", &table.to)?
             },
             from,
             both_ways: table.both_ways.unwrap_or(true),
             // A reassignment can move the partitions of all topics.
-            partition: match table.kind.accepts("topic") && table.kind != FaultKind::Reassignment {
-                true => blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?,
-                false => (0, 0),
+            partition: if table.kind.accepts("topic") && table.kind != FaultKind::Reassignment {
+                blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?
+            } else {
+                (0, 0)
             },
             mirror: self.index("mirror", table.mirror.as_deref(), mirrors)?,
             share_group: self.index("share-group", table.share_group.as_deref(), groups)?,
@@ -242,7 +245,7 @@ impl FaultBuilder<'_> {
         at.forbid_both(["client.broker", "client.producer"])?;
         if let Some(name) = &table.client_producer
             && let clones @ [first, _, ..] =
-                &blueprint.producers_named(name, at.entry("client.producer"))?[..]
+                &blueprint.clients_named(name, at.entry("client.producer"))?[..]
         {
             let message = format!("\"{name}\" has {} clones", clones.len());
             return at.refuse(
@@ -285,7 +288,7 @@ impl FaultBuilder<'_> {
                 Node::Client(name) => {
                     resolved.extend(
                         self.blueprint
-                            .producers_named(name, at)?
+                            .clients_named(name, at)?
                             .into_iter()
                             .map(spec::Node::Client),
                     );
@@ -312,7 +315,8 @@ impl FaultBuilder<'_> {
     }
 
     fn check_times(&self, fault: &FaultSpec) -> Result<(), Problem> {
-        let (start, end) = (self.table.at.0, self.blueprint.end());
+        let start = self.table.at.0;
+        let end = self.blueprint.end();
         if start >= end {
             return self.at.refuse(
                 "at",
@@ -331,14 +335,16 @@ impl FaultBuilder<'_> {
         if fault.every.is_some() && !fault.can_repeat() {
             return self.at.refuse(
                 "every",
-                match fault.is_operation() {
-                    true => "is given for an operation",
-                    false => "is given for a fault that waits for an event or a message",
+                if fault.is_operation() {
+                    "is given for an operation"
+                } else {
+                    "is given for a fault that waits for an event or a message"
                 },
                 "one [[fault]] for each occurrence",
             );
         }
-        let (length, spread) = (fault.active_time(), fault.spread);
+        let length = fault.active_time();
+        let spread = fault.spread;
         if let Some(every) = fault.every.filter(|every| *every <= length + spread) {
             let later = if spread.is_zero() {
                 String::new()

@@ -31,14 +31,13 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     }
     let is_random = table.random_cluster == Some(true);
     let is_safe = table.safe != Some(false);
-    let needs_every_copy = match is_random {
-        true => {
-            file.settings
-                .as_ref()
-                .and_then(|settings| settings.get("min.insync.replicas"))
-                == Some(1)
-        }
-        false => spec.effective_min_isrs().any(|minimum| minimum < 2),
+    let needs_every_copy = if is_random {
+        file.settings
+            .as_ref()
+            .and_then(|settings| settings.get("min.insync.replicas"))
+            == Some(1)
+    } else {
+        spec.effective_min_isrs().any(|minimum| minimum < 2)
     };
     for (index, &kind) in table.kinds.iter().enumerate() {
         let needed = if kind.needs_mirror() && !is_random && file.mirrors.is_empty() {

@@ -11,11 +11,12 @@ use crate::file::{Duration, ShareGroup};
 
 /// Maximum number of mirrors and share groups together.
 const ACTORS_MAX: usize = 1_000;
+/// Maximum number of pairs of a member and a broker or partition, in all share groups.
 const MEMBER_PAIRS_MAX: u64 = 2_000_000;
 
 pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
     let mut lag = LagSpec {
-        watch_interval: blueprint.sample_every,
+        sample_interval: blueprint.sample_every,
         last_sample: blueprint.file.duration.time(),
         ..LagSpec::default()
     };
@@ -69,10 +70,8 @@ fn share_group(
     table: &ShareGroup,
     at: &Location,
 ) -> Result<ShareGroupSpec, Problem> {
-    let (describe_gap, describe_interval) = (
-        or_millis(table.describe_gap, 0),
-        or_millis(table.describe_interval, 1_000),
-    );
+    let describe_gap = or_millis(table.describe_gap, 0);
+    let describe_interval = or_millis(table.describe_interval, 1_000);
     if describe_gap >= describe_interval {
         let message = format!("is {describe_gap}, but `describe.interval` is {describe_interval}");
         return at.refuse("describe.gap", message, "less than `describe.interval`");

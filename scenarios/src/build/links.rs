@@ -76,7 +76,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
         blueprint.check_brokers(table.client_broker.as_slice(), at.entry("client.broker"))?;
         let (clients, default): (Vec<LinkEnd>, _) = match &table.client_producer {
             Some(producer) => {
-                let names = blueprint.producers_named(producer, at.entry("client.producer"))?;
+                let names = blueprint.clients_named(producer, at.entry("client.producer"))?;
                 (
                     names.into_iter().map(LinkEnd::Client).collect(),
                     links.producer,
@@ -91,7 +91,8 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
                 links.follower,
             ),
         };
-        let (link, broker) = (link(Some(table), default), table.broker);
+        let link = link(Some(table), default);
+        let broker = table.broker;
         links
             .overrides
             .extend(clients.into_iter().map(|client| LinkOverride {
@@ -108,7 +109,9 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
     }
     // An override of any link adds an empty `[link.rack]`.
     let is_set = tables.get("rack").is_some_and(|it| *it != Link::default());
-    links.racks.extend(is_set.then_some(any_racks));
+    if is_set {
+        links.racks.push(any_racks);
+    }
     Ok(links)
 }
 

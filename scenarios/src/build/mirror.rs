@@ -17,8 +17,9 @@ use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, Mirror, ScenarioFile, Topic};
 
-/// Maximum number of partitions of all mirrors, and of their tasks times the cluster's partitions.
+/// Maximum number of partitions of all mirrors.
 const COPIES_MAX: usize = 20_000;
+/// Maximum number of tasks times the cluster's partitions.
 const PAIRS_MAX: usize = 2_000_000;
 
 /// Returns the name of each task's `client`, which is `consumer` or `producer`.
@@ -41,7 +42,10 @@ pub(super) fn clients_named(mirrors: &[MirrorSpec], name: &str) -> Vec<String> {
 /// unless it lists the replicas of each partition.
 pub(super) fn grow_targets(file: &mut ScenarioFile) {
     let count = |topic: &Topic| topic.partitions.unwrap_or(topic.replicas.len().max(1));
-    let whole = (file.mirrors.iter()).filter(|it| it.source_partition.is_none());
+    let whole = file
+        .mirrors
+        .iter()
+        .filter(|it| it.source_partition.is_none());
     let pairs = whole.flat_map(|it| it.source.iter().zip(&it.target));
     let find = |name: &String| file.topics.iter().position(|it| it.name == *name);
     let pairs = Vec::from_iter(pairs.filter_map(|(from, to)| find(from).zip(find(to))));
@@ -59,7 +63,9 @@ fn copies(
     table: &Mirror,
     at: &Location,
 ) -> Result<Vec<(PartitionRef, PartitionRef)>, Problem> {
-    let (sources, targets, mut copies) = (&table.source, &table.target, Vec::new());
+    let sources = &table.source;
+    let targets = &table.target;
+    let mut copies = Vec::new();
     if sources.len() != targets.len()
         || !sources.iter().all_unique()
         || !targets.iter().all_unique()
@@ -73,7 +79,9 @@ fn copies(
         blueprint.partition(source, table.source_partition, at, "source.partition")?;
         blueprint.partition(target, table.target_partition, at, "target.partition")?;
         let count = |topic: usize| blueprint.topics[topic].partitions.len();
-        let numbers = (table.source_partition).map_or(0..count(source), |it| it..it + 1);
+        let numbers = table
+            .source_partition
+            .map_or(0..count(source), |it| it..it + 1);
         if table.target_partition.is_some() && numbers.len() > 1 {
             let accepted = "this key together with `source.partition`";
             return at.refuse("target.partition", "cannot merge partitions", accepted);
@@ -105,7 +113,7 @@ pub(super) fn build(
         .iter()
         .flat_map(|it| &it.partitions)
         .chain(&partitions);
-    let cluster = blueprint.global_partition((blueprint.topics.len(), 0));
+    let cluster = blueprint.partition_count();
     if all.clone().count() > COPIES_MAX || (earlier_tasks + tasks) as usize * cluster > PAIRS_MAX {
         let accepted = format!(
             "at most {COPIES_MAX} mirrored partitions and {} tasks",
@@ -160,7 +168,8 @@ fn reaches(
     from: PartitionRef,
     to: PartitionRef,
 ) -> bool {
-    let (mut reached, mut next) = (vec![from], 0);
+    let mut reached = vec![from];
+    let mut next = 0;
     while let Some(&partition) = reached.get(next) {
         for &(_, target) in copies.range((partition, (0, 0))..(partition, (usize::MAX, 0))) {
             if !reached.contains(&target) {
@@ -190,7 +199,7 @@ pub(super) fn consumers(
 ) -> Result<Vec<ConsumerSpec>, Problem> {
     let mut client = ClientProfile::of_mirror(profile);
     client.consumer =
-        settings::apply_under(Mirror::CONSUMER, &table.settings, client.consumer, at)?;
+        settings::apply_with_prefix(Mirror::CONSUMER, &table.settings, client.consumer, at)?;
     let tasks = client_names(mirror, "consumer").zip(&mirror.partitions);
     let consumers = tasks.map(|(name, &((topic, _), _))| ConsumerSpec {
         name,

@@ -16,9 +16,10 @@ mod reassignment;
 mod recorded;
 pub(crate) mod rules;
 mod scale;
-pub(crate) mod settings;
+mod settings;
 mod share;
 mod storage;
+pub(crate) mod supported;
 mod sweep;
 mod throttle;
 mod timestamps;
@@ -38,7 +39,7 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 pub use recorded::InputFile;
-pub(crate) use recorded::Recordings;
+pub(crate) use recorded::InputFiles;
 use rules::OwnRule;
 pub(crate) use share::range_notes;
 
@@ -92,7 +93,7 @@ impl Blueprint {
         mut file: ScenarioFile,
         root: Location,
         properties: Vec<String>,
-        recordings: &mut Recordings,
+        inputs: &mut InputFiles,
         scope: Scope<'_>,
     ) -> Result<Self, Problem> {
         mirror::grow_targets(&mut file);
@@ -121,12 +122,14 @@ impl Blueprint {
             lag: LagSpec::default(),
         };
         this.topics = topics::build(&this)?;
-        this.producers = clients::producers(&this, recordings)?;
+        this.producers = clients::producers(&this, inputs)?;
         this.lag = lag::build(&this)?;
         this.producers
             .extend(this.lag.mirrors.iter().flat_map(mirror::producers));
-        this.faults = faults::build(&this, recordings)?;
-        let (file, root, faults) = (&this.file, &this.root, &this.faults);
+        this.faults = faults::build(&this, inputs)?;
+        let file = &this.file;
+        let root = &this.root;
+        let faults = &this.faults;
         this.rules = rules::build(&file.rules, root, faults)?;
         this.invariants = rules::invariants(&file.invariants, root, &Default::default(), faults)?;
         rules::check_invariant_names(file, root)?;
@@ -166,7 +169,7 @@ impl Blueprint {
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&profile)) {
             profile = profile.with_shared_rule(profile.name(), own.rule.clone());
         }
-        let settings = settings::under(self, &profile);
+        let settings = supported::settings_under(self, &profile);
         let (replication, cluster) =
             settings::build(&settings, self.root.entry("settings"), &mut profile)?;
         let mut spec = ClusterSpec {
@@ -241,12 +244,16 @@ impl Blueprint {
 
     /// Refuses a `sample.every` that makes too many samples, and lengthens the default for many partitions.
     fn limited_sample_interval(&self) -> Result<SimDuration, Problem> {
-        let (duration, every) = (self.file.duration.0, self.sample_every);
-        let partitions = self.global_partition((self.topics.len(), 0)) as u64;
+        let duration = self.file.duration.0;
+        let every = self.sample_every;
+        let partitions = self.partition_count() as u64;
         let samples_max = SAMPLES_MAX / partitions;
         let checks_state = self.expectations.iter().any(|expectation| {
             expectation.in_scope
-                && matches!(expectation.check, Check::Sample(_) | Check::ViolatesAt(..))
+                && matches!(
+                    expectation.check,
+                    Check::Sample(_) | Check::ViolatesAt { .. }
+                )
         });
         match self.file.sample_every {
             Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
@@ -341,12 +348,10 @@ impl Blueprint {
         at: &Location,
         key: &str,
     ) -> Result<PartitionRef, Problem> {
-        let (
-            TopicSpec {
-                name, partitions, ..
-            },
-            number,
-        ) = (&self.topics[topic], number.unwrap_or(0));
+        let TopicSpec {
+            name, partitions, ..
+        } = &self.topics[topic];
+        let number = number.unwrap_or(0);
         if number >= partitions.len() {
             let accepted = format!(
                 "0 to {}, the partitions of topic \"{name}\"",
@@ -366,6 +371,10 @@ impl Blueprint {
         at: &Location,
     ) -> Result<PartitionRef, Problem> {
         self.partition(self.topic(topic, at, "topic")?, number, at, "partition")
+    }
+
+    fn partition_count(&self) -> usize {
+        self.topics.iter().map(|topic| topic.partitions.len()).sum()
     }
 
     /// Returns the cluster-wide index of a partition.
@@ -388,8 +397,11 @@ impl Blueprint {
 
     /// Returns the names of all consumers, including those of mirrors, and of share groups.
     fn consumer_names(&self) -> impl Iterator<Item = String> {
-        let of_mirrors =
-            (self.lag.mirrors.iter()).flat_map(|it| mirror::client_names(it, "consumer"));
+        let of_mirrors = self
+            .lag
+            .mirrors
+            .iter()
+            .flat_map(|it| mirror::client_names(it, "consumer"));
         self.file
             .consumers
             .iter()
@@ -398,9 +410,9 @@ impl Blueprint {
             .chain(self.lag.share_groups.iter().map(|it| it.name.clone()))
     }
 
-    /// Returns the producers that a name refers to: one producer, all clones of a table, a mirror's clients,
+    /// Returns the clients that a name refers to: one producer, all clones of a table, a mirror's clients,
     /// or a share group.
-    fn producers_named(&self, name: &str, at: &Location) -> Result<Vec<String>, Problem> {
+    fn clients_named(&self, name: &str, at: &Location) -> Result<Vec<String>, Problem> {
         if self.producers.iter().any(|producer| producer.name == name)
             || self.lag.share_groups.iter().any(|it| it.name == name)
         {

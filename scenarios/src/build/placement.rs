@@ -45,7 +45,8 @@ pub(super) fn by_rack(
         let followers =
             (0..others).map(|index| ring[(leader + 1 + (shift + index) % others) % count]);
         let candidates = std::iter::once(ring[leader]).chain(followers);
-        let (mut ids, mut per_rack) = (Vec::new(), vec![0; racks.len()]);
+        let mut ids = Vec::new();
+        let mut per_rack = vec![0; racks.len()];
         for _ in 0..factor {
             let free = candidates.clone().filter(|(.., id)| !ids.contains(id));
             let (_, rack, id) = free

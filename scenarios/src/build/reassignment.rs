@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use isrlab_sim::cluster::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
 use serde::Deserialize;
 
-use super::{Blueprint, Recordings};
+use super::{Blueprint, InputFiles};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::Fault;
@@ -36,7 +36,7 @@ pub(super) fn build(
     table: &Fault,
     at: &Location,
     earlier: &[FaultSpec],
-    recordings: &mut Recordings,
+    inputs: &mut InputFiles,
 ) -> Result<Reassignment, Problem> {
     for key in ["file", "add", "remove", "concurrency"] {
         at.forbid_both(["replicas", key])?;
@@ -54,7 +54,7 @@ pub(super) fn build(
         blueprint.check_assignment(replicas, at.entry("replicas"))?;
         return Ok(single([(partition, replicas.clone())].into()));
     } else if let Some(name) = &table.file {
-        let targets = parse_plan(blueprint, name, &recordings.read(name, at, ACCEPTED)?, at)?;
+        let targets = parse_plan(blueprint, name, &inputs.read(name, at, ACCEPTED)?, at)?;
         if targets.len() == 1 {
             return Ok(single(targets));
         }
@@ -84,7 +84,9 @@ fn add_and_remove(
         let help = format!(
             "to add a new broker, count it in `brokers` and write a [[broker]] table with id = {id} and empty = true"
         );
-        (blueprint.check_brokers(&[id], at.entry("add"))).map_err(|problem| problem.help(help))?;
+        blueprint
+            .check_brokers(&[id], at.entry("add"))
+            .map_err(|problem| problem.help(help))?;
     }
     blueprint.check_brokers(table.remove.as_slice(), at.entry("remove"))?;
     let topics = match &table.topic {
@@ -95,7 +97,8 @@ fn add_and_remove(
     };
     let mut earlier = Vec::from_iter(earlier.iter().filter(|fault| fault.at <= table.at.time()));
     earlier.sort_by_key(|fault| fault.at);
-    let (mut targets, mut skipped) = (Targets::new(), 0);
+    let mut targets = Targets::new();
+    let mut skipped = 0;
     for index in topics {
         let topic = &blueprint.topics[index];
         for (number, partition) in topic.partitions.iter().enumerate() {

@@ -36,7 +36,7 @@ pub struct InputFile {
 
 /// Finds the files of a scenario, and reads each one once.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Recordings {
+pub(crate) struct InputFiles {
     /// The folder that relative paths start from; `None` if the scenario is not from a file.
     pub folder: Option<PathBuf>,
     /// Whether files may be outside that folder.
@@ -63,6 +63,13 @@ enum FileError {
     Line { line: u64, reason: String },
 }
 
+impl FileError {
+    /// Fails with a problem about the key `file` of the table `at`.
+    fn refuse<T>(self, name: &str, at: &Location, accepted: &str) -> Result<T, Problem> {
+        at.refuse("file", format!("{}:{self}", excerpt(name)), accepted)
+    }
+}
+
 impl From<csv::Error> for FileError {
     fn from(error: csv::Error) -> Self {
         let reason = match error.kind() {
@@ -80,7 +87,7 @@ impl From<csv::Error> for FileError {
     }
 }
 
-impl Recordings {
+impl InputFiles {
     /// Returns the arrivals of a table of kind `recorded`.
     pub(super) fn arrivals(
         &mut self,
@@ -97,9 +104,7 @@ impl Recordings {
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
         if let Some(name) = &table.file {
             let arrivals = self.text(name).and_then(|text| parse_rows(&text));
-            return arrivals.or_else(|error| {
-                at.refuse("file", format!("{}:{error}", excerpt(name)), ACCEPTED)
-            });
+            return arrivals.or_else(|error| error.refuse(name, at, ACCEPTED));
         }
         let times = table.times.as_deref().unwrap_or_default();
         check_order(times, PartialOrd::le, at.entry("times"))?;
@@ -124,7 +129,7 @@ impl Recordings {
         accepted: &str,
     ) -> Result<Arc<str>, Problem> {
         self.text(name)
-            .or_else(|error| at.refuse("file", format!("{}:{error}", excerpt(name)), accepted))
+            .or_else(|error| error.refuse(name, at, accepted))
     }
 
     fn text(&mut self, name: &str) -> Result<Arc<str>, FileError> {
@@ -239,7 +244,8 @@ impl Columns {
             line: 1,
             reason: reason.to_owned(),
         };
-        let (mut time, mut records) = (None, None);
+        let mut time = None;
+        let mut records = None;
         for (index, name) in header.iter().enumerate() {
             // Spreadsheets write a byte order mark.
             let is_duplicate = match name.trim_start_matches('\u{FEFF}') {

@@ -42,7 +42,9 @@ impl OwnRule {
 
     /// Whether the profile has a rule with this name. Its parameters may have other values.
     pub(crate) fn is_in(&self, profile: &Profile) -> bool {
-        (profile.custom_rule()).is_some_and(|rule| rule.name() == self.rule.name())
+        profile
+            .custom_rule()
+            .is_some_and(|rule| rule.name() == self.rule.name())
     }
 }
 
@@ -135,7 +137,9 @@ pub(crate) fn invariants(
     let state = |quantity: StateQuantity| (quantity.to_string(), Observed::State(quantity));
     let invariants = parent.zip("invariant", tables).map(|(table, at)| {
         claim_name(&mut claimed, &table.name, "invariant", at)?;
-        let mut built_in = (Property::ALL.iter().map(|property| property.name()))
+        let mut built_in = Property::ALL
+            .iter()
+            .map(|property| property.name())
             .chain(Cause::all().map(Cause::name))
             .chain(["expectation"]);
         if built_in.any(|name| name == table.name) {
@@ -145,7 +149,9 @@ pub(crate) fn invariants(
             );
             return at.refuse("name", message, "a unique name");
         }
-        let faults = (faults.iter().enumerate())
+        let faults = faults
+            .iter()
+            .enumerate()
             .map(|(index, fault)| (format!("fault(\"{}\")", fault.name), Observed::Fault(index)));
         let all = names(
             parameters,
@@ -227,7 +233,9 @@ pub(super) fn profiles(
             );
             // A similar version number is another release, and not a correction.
             let similar = did_you_mean(name, known).filter(|_| !name.starts_with("kafka-"));
-            (at.element(index).problem(message).accepted(PROFILE_NAMES))
+            at.element(index)
+                .problem(message)
+                .accepted(PROFILE_NAMES)
                 .help(similar.unwrap_or_else(|| error.to_string()))
         })
     });

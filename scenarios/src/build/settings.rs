@@ -1,58 +1,13 @@
 //! The `[settings]` table.
 
 use isrlab_sim::cluster::spec::ReplicationSettings;
-use isrlab_sim::protocol::{IsrProfile, Profile};
+use isrlab_sim::protocol::Profile;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Blueprint, share, throttle, timestamps};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{ClusterSettings, Settings};
-
-/// Returns false for a broker setting that the profile ignores, and true for all other keys.
-pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
-    match key {
-        "replica.lag.max.messages" => {
-            profile.isr_profile == IsrProfile::MaxMessages || profile.custom.is_some()
-        }
-        "broker.heartbeat.interval.ms" | "broker.session.timeout.ms" => {
-            !profile.controller.has_zookeeper()
-        }
-        "zookeeper.session.timeout.ms" | "controller.partition.time" => {
-            profile.controller.has_zookeeper()
-        }
-        _ if key.starts_with("socket.connection.setup.") => profile.has_setup_timeout,
-        _ => true,
-    }
-}
-
-/// Whether the brokers of a profile know a key of `[settings]`. Others are an error in a scenario.
-pub(crate) fn has_setting(name: &str, profile: &Profile) -> bool {
-    !timestamps::lacks_broker_key(profile, name)
-        && !share::lacks_key(profile.share, name)
-        && !throttle::lacks_key(profile, name)
-        && (name != "eligible.leader.replicas.version" || profile.with_elr(true).is_some())
-}
-
-/// Returns `[settings]` without the keys from `server.properties` that the profile lacks.
-pub(crate) fn under(blueprint: &Blueprint, profile: &Profile) -> Settings {
-    let mut settings = blueprint.file.settings.clone().unwrap_or_default();
-    let is_property = |key: &str| blueprint.properties.iter().any(|name| name == key);
-    (settings.0).retain(|key, _| !is_property(key) || has_setting(key, profile));
-    settings
-}
-
-/// Checks the values from `server.properties`, including those that [`under`] removes.
-pub(crate) fn check_properties(blueprint: &Blueprint) -> Result<(), Problem> {
-    let (Some(given), [_, ..]) = (&blueprint.file.settings, &blueprint.properties[..]) else {
-        return Ok(());
-    };
-    let at = blueprint.root.entry("settings");
-    apply(given, blueprint.compare[0].defaults, at)?;
-    apply(given, ClusterSettings::default(), at)?;
-    share::apply(given, &mut Default::default(), at)
-}
 
 /// Replaces the fields of `defaults` that `given` names, and ignores its other keys. `at` is their table.
 pub(super) fn apply<T: Serialize + DeserializeOwned>(
@@ -60,11 +15,11 @@ pub(super) fn apply<T: Serialize + DeserializeOwned>(
     defaults: T,
     at: &Location,
 ) -> Result<T, Problem> {
-    apply_under("", given, defaults, at)
+    apply_with_prefix("", given, defaults, at)
 }
 
 /// Like [`apply`], for a table whose keys have a `prefix` before the names of the fields.
-pub(super) fn apply_under<T: Serialize + DeserializeOwned>(
+pub(super) fn apply_with_prefix<T: Serialize + DeserializeOwned>(
     prefix: &str,
     given: &Settings,
     defaults: T,
@@ -75,7 +30,7 @@ pub(super) fn apply_under<T: Serialize + DeserializeOwned>(
     }
     let merged = || {
         let Settings(mut all) = Settings::of(&defaults);
-        all.extend(given.under(prefix).0);
+        all.extend(given.strip_prefix(prefix).0);
         toml::Value::Table(all)
     };
     // Tracking the path is slow, and only an error needs it.
@@ -110,10 +65,8 @@ pub(super) fn build(
         *profile = changed;
     }
 
-    let (wait, lag) = (
-        settings.replica_fetch_wait_max,
-        settings.replica_lag_time_max,
-    );
+    let wait = settings.replica_fetch_wait_max;
+    let lag = settings.replica_lag_time_max;
     if wait > lag {
         let mut keys = at.keys();
         keys.retain(|key| ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"].contains(key));

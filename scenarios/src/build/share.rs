@@ -30,7 +30,8 @@ pub(super) fn apply_settings(
     broker: &Settings,
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
-    let (profile, broker_at) = (&spec.profile, blueprint.root.entry("settings"));
+    let profile = &spec.profile;
+    let broker_at = blueprint.root.entry("settings");
     let broker_keys = Vec::from_iter(broker.names());
     if spec.lag.share_groups.is_empty() {
         // Only checks the values.

@@ -57,16 +57,22 @@ pub(super) fn apply(
 pub(super) fn retention(table: &Topic, settings: &ClusterSettings) -> Option<Retention> {
     let default = Retention::DEFAULT;
     let scaled = |value: Option<i32>, unit_ms: i64| value.map(|it| TimeMs(unit_ms) * it.into());
-    let given = (table.retention_ms.or(settings.log_retention_ms))
+    let given = table
+        .retention_ms
+        .or(settings.log_retention_ms)
         .map(|millis| TimeMs(millis.0 as i64))
         .or(scaled(settings.log_retention_minutes, 60_000))
         .or(scaled(settings.log_retention_hours, 3_600_000));
-    let segment_time = (table.segment_ms.or(settings.log_roll_ms))
+    let segment_time = table
+        .segment_ms
+        .or(settings.log_roll_ms)
         .map(|millis| TimeMs(millis.0 as i64))
         .or(scaled(settings.log_roll_hours, 3_600_000));
     // -1 means no limit.
     let time = given.or(Some(default.time)).filter(|it| it.0 >= 0);
-    let bytes = (table.retention_bytes.or(settings.log_retention_bytes))
+    let bytes = table
+        .retention_bytes
+        .or(settings.log_retention_bytes)
         .and_then(|bytes| u64::try_from(bytes.0 as i64).ok());
     let segment_bytes = table.segment_bytes.or(settings.log_segment_bytes);
     let stored_age = table.size.and(given).unwrap_or_default();

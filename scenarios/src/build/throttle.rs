@@ -54,7 +54,9 @@ pub(super) fn apply(
             };
             match replica_list(table, side).or(default).map(str::trim) {
                 None | Some("") => {}
-                Some("*") => (spec.brokers.iter_mut())
+                Some("*") => spec
+                    .brokers
+                    .iter_mut()
                     .for_each(|broker| broker.throttled_replicas.push(replica(None))),
                 Some(list) => {
                     for entry in list.split(',') {
@@ -92,7 +94,9 @@ fn parse_replica(
     at: &Location,
     key: &str,
 ) -> Result<(usize, i32), Problem> {
-    let numbers = (entry.trim().split_once(':'))
+    let numbers = entry
+        .trim()
+        .split_once(':')
         .and_then(|(partition, broker)| partition.parse().ok().zip(broker.parse().ok()));
     let Some((partition, broker)) = numbers else {
         return at.refuse(

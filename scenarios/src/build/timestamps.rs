@@ -26,9 +26,14 @@ fn are_simulated(blueprint: &Blueprint, settings: &Settings) -> bool {
     settings
         .names()
         .any(|name| name.starts_with("log.message.timestamp."))
-        || (file.topics.iter())
+        || file
+            .topics
+            .iter()
             .any(|table| table.timestamp_rules.is_some() || topic_config(table) != unset)
-        || (blueprint.brokers.iter()).any(|broker| broker.clock != ClockSpec::default())
+        || blueprint
+            .brokers
+            .iter()
+            .any(|broker| broker.clock != ClockSpec::default())
         || file.producers.iter().any(|table| {
             table.timestamp_unit.is_some()
                 || table.clock_offset.is_some()
@@ -56,7 +61,8 @@ pub(super) fn topics_under(
         return Ok(topics);
     }
     let Blueprint { file, root, .. } = blueprint;
-    let (brokers, codec) = (broker_config(cluster), cluster.compression_type);
+    let brokers = broker_config(cluster);
+    let codec = cluster.compression_type;
     let keys = settings.names().collect();
     check_keys(keys, root.entry("settings"), BROKER_PREFIX, profile, None)?;
     for (topic, (table, at)) in topics.iter_mut().zip(root.zip("topic", &file.topics)) {
@@ -105,7 +111,8 @@ fn check_keys(
     });
     let owners = versions_with(|version| has(version.timestamp_rules, key))
         .unwrap_or_else(|| format!("timestamp.rules = \"{}\"", TimestampRules::Kafka3026));
-    let valid = (TimestampKey::ALL.into_iter())
+    let valid = TimestampKey::ALL
+        .into_iter()
         .filter(|&key| has(rules, key))
         .map(|key| format!("{prefix}{key}"))
         .join(", ");

@@ -14,7 +14,9 @@ use crate::file::{Duration, PARTITIONS_MAX, Topic, TopicStart};
 
 /// Returns the topics without their timestamp policies, which depend on the profile.
 pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
-    let (mut topics, mut names, mut partition_count) = (Vec::new(), HashSet::new(), 0);
+    let mut topics = Vec::new();
+    let mut names = HashSet::new();
+    let mut partition_count = 0;
     for (table, at) in blueprint.root.zip("topic", &blueprint.file.topics) {
         claim_name(&mut names, &table.name, "topic", at)?;
         at.require_one_of(
@@ -98,7 +100,12 @@ fn spread(
     at: &Location,
 ) -> Result<Vec<Vec<i32>>, Problem> {
     let mut hosts = blueprint.brokers.clone();
-    for table in (blueprint.file.brokers.iter()).filter(|table| table.empty == Some(true)) {
+    for table in blueprint
+        .file
+        .brokers
+        .iter()
+        .filter(|table| table.empty == Some(true))
+    {
         hosts.retain(|broker| broker.id != table.id);
     }
     let brokers = hosts.len();

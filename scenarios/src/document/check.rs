@@ -150,7 +150,8 @@ fn check_table(
     parsed: Option<DeValue<'_>>,
     at: &mut Location,
 ) -> Result<(), Problem> {
-    let (schema, table_path) = (at.schema, at.path.text());
+    let schema = at.schema;
+    let table_path = at.path.text();
     let parsed = match parsed {
         Some(DeValue::Table(mut parsed)) => {
             join_dotted_keys(&mut parsed, schema, &table_path)?;
@@ -277,25 +278,22 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
     }
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
-    let replacement = replacement_in_expect(name).filter(|_| allowed.contains(&"holds"));
-    let help = replacement
+    let hint = hint_for_expect(name).filter(|_| allowed.contains(&"holds"));
+    let help = hint
         .map(str::to_owned)
         .or(did_you_mean(name, allowed.iter().copied()));
     problem("unknown key").help(help.or(elsewhere))
 }
 
-/// Points from a removed key of `[[expect]]` to the current form.
-fn replacement_in_expect(key: &str) -> Option<&'static str> {
+/// Returns the right form for a key that a user may guess in `[[expect]]`.
+fn hint_for_expect(key: &str) -> Option<&'static str> {
     Some(match key.split('.').next()? {
         "metric" | "equals" | "at" | "between" => "write holds = \"records_lost == 0\"",
         "shrinks" | "expands" | "leaders" | "leader" | "broker" => {
             "write events = [{ change = \"isr-shrink\", broker = 2, at = [\"20s\"] }]"
         }
         "topic" | "partition" | "mirror" | "rule" | "share-group" => "name the subject in `of`",
-        "given" => "write given = 'fault(\"NAME\")'",
-        "cells" => "an expectation applies to every cell; see `scope`",
-        "when" | "isr" | "high" | "log" | "known" | "reported" | "true" | "end" | "lag" | "leo"
-        | "lro" | "start" | "in" | "persisted" => "write at = \"20s\" and holds = \"hw == 5\"",
+        "when" | "isr" | "lag" | "leo" => "write at = \"20s\" and holds = \"hw == 5\"",
         _ => return None,
     })
 }
@@ -306,15 +304,7 @@ fn check_scalar(value: &mut Value, at: &Location) -> Result<(), Problem> {
     match &*value {
         Value::Datetime(_) => Err(at.invalid("is a date or time")),
         Value::Array(_) => Err(at.invalid("is an array")),
-        Value::Table(_) => {
-            // `given.fault` and `at.most` are removed keys.
-            let path = at.path.text();
-            let key = path
-                .strip_prefix("expect.")
-                .and_then(|it| it.rsplit('.').next());
-            let help = key.and_then(replacement_in_expect).map(str::to_owned);
-            Err(at.invalid("is a table").help(help))
-        }
+        Value::Table(_) => Err(at.invalid("is a table")),
         Value::String(name) if is_choice => check_choice(name, at),
         // `acks = 1` needs no quotes.
         Value::Integer(number) if is_choice => {

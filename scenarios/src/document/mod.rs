@@ -81,7 +81,8 @@ impl<T: DeserializeOwned> Document<T> {
     /// Merges and checks the layers. `schema` is that of `T`.
     pub(crate) fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
         let mut masked = vec![None; sources.0.len()];
-        let (mut table, mut notes) = (DeTable::new(), Vec::new());
+        let mut table = DeTable::new();
+        let mut notes = Vec::new();
         for ((start, layer), masked) in sources.iter().zip(&mut masked) {
             match layer.key() {
                 Some(key) => {
@@ -147,9 +148,15 @@ impl Location {
     /// Adds a note for each limit below 10 kB/s that has no unit. `value` is the value at this location.
     fn note_bare_rates(&self, value: &Value, notes: &mut Vec<String>) {
         match value {
-            Value::Table(table) => (self.entries.iter().zip(table.values()))
+            Value::Table(table) => self
+                .entries
+                .iter()
+                .zip(table.values())
                 .for_each(|(at, value)| at.note_bare_rates(value, notes)),
-            Value::Array(array) => (self.elements.iter().zip(array))
+            Value::Array(array) => self
+                .elements
+                .iter()
+                .zip(array)
                 .for_each(|(at, value)| at.note_bare_rates(value, notes)),
             Value::Integer(rate @ ..10_000)
                 if self

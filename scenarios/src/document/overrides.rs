@@ -20,7 +20,7 @@ const ACCEPTED: &str = "a key of [settings]; a key of the top level such as dura
                         rule.PARAMETER, rule.NAME.PARAMETER";
 
 /// Returns the keys that express the same as `key` in another way. Setting `key` removes them.
-fn alternatives(key: &str) -> &'static [&'static str] {
+fn replaced_keys(key: &str) -> &'static [&'static str] {
     match key {
         "latency" => &["request.latency", "response.latency"],
         "arrivals" | "interval" | "mean" => &["rate"],
@@ -50,7 +50,7 @@ pub(super) fn apply<'a>(
     target = target.innermost()?;
     let value = parse_value(value.trim(), offset, target.schema.key(target.key));
     let mut notes = Vec::new();
-    for other in alternatives(target.key) {
+    for other in replaced_keys(target.key) {
         let removed = target
             .table
             .remove(*other)
@@ -230,10 +230,13 @@ fn find_rule_target<'t, 'a>(
             "the scenario has no [[rule]]; --rule adds one".to_owned(),
         ));
     };
-    let (is_only, mut parameters) = (rules.len() == 1, Vec::new());
+    let is_only = rules.len() == 1;
+    let mut parameters = Vec::new();
     for rule in rules.iter_mut() {
         let name = label(rule.get_ref()).unwrap_or_else(|| Rule::default().name().to_owned());
-        let key = (path.strip_prefix(&format!("{name}."))).or(is_only.then_some(path));
+        let key = path
+            .strip_prefix(&format!("{name}."))
+            .or(is_only.then_some(path));
         let table = as_table(rule).ok_or(None)?;
         // The profiles that run are chosen before the overrides, and depend on these two keys.
         if let Some(key @ ("name" | "base")) = key {

@@ -86,7 +86,8 @@ struct Overridden<'a> {
 
 impl<'a> Overridden<'a> {
     fn all_in(root: &DeTable<'a>, defaults: &str) -> Vec<Self> {
-        let table = (defaults.split('.'))
+        let table = defaults
+            .split('.')
             .try_fold(root, |table, name| table.get(name)?.get_ref().as_table());
         let overridden = table.into_iter().flatten().filter_map(|(key, value)| {
             Some(Overridden {
@@ -99,7 +100,7 @@ impl<'a> Overridden<'a> {
     }
 
     /// Removes the values of `table` that yield to this one, and returns the keys that hide it.
-    fn impose(
+    fn apply_to(
         &self,
         table: &mut DeTable<'a>,
         section: &str,
@@ -122,7 +123,8 @@ impl<'a> Overridden<'a> {
             .chain(two_way)
         {
             let is_two_way = Some(stronger) == two_way;
-            let own = (table.get(stronger))
+            let own = table
+                .get(stronger)
                 .filter(|_| !(is_two_way && table.contains_key(&self.key)))
                 .map(|own| override_in(own).unwrap_or(own.span().into()));
             let Some(own) = own.filter(|&own| value_at(own) != value_at(self.span)) else {
@@ -154,8 +156,8 @@ pub(super) fn resolve(
             let setting = format!("{defaults}.{}", default.key.get_ref());
             let setting = setting.trim_start_matches("settings.");
             for section in sections {
-                for (path, table) in heirs(root, section, defaults)? {
-                    for (key, own) in default.impose(table, section, sources) {
+                for (path, table) in inheriting_tables(root, section, defaults)? {
+                    for (key, own) in default.apply_to(table, section, sources) {
                         let reason = format!("does not apply to {path}, which has its own {key}");
                         notes.push(format!(
                             "{setting} {reason} = {}",
@@ -178,7 +180,7 @@ pub(super) fn resolve(
 }
 
 /// Returns the tables of a section that take values from `defaults`, each with its path.
-fn heirs<'t, 'a>(
+fn inheriting_tables<'t, 'a>(
     root: &'t mut DeTable<'a>,
     section: &str,
     defaults: &str,
@@ -187,12 +189,12 @@ fn heirs<'t, 'a>(
         let table = root.get_mut(section).and_then(as_table);
         return Ok(Vec::from_iter(table.map(|it| (section.to_owned(), it))));
     }
-    let mut heirs = Vec::new();
+    let mut tables = Vec::new();
     for (name, table) in named_tables(root, section) {
         join_dotted_keys(table, SchemaNode::section(section), section)?;
         if section != "link" || inherits(&name, table, defaults) {
-            heirs.push((format!("{section}.{name}"), table));
+            tables.push((format!("{section}.{name}"), table));
         }
     }
-    Ok(heirs)
+    Ok(tables)
 }

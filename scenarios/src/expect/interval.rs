@@ -8,8 +8,7 @@ use isrlab_sim::protocol::expression::{Expression, Operator};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Interval(pub i128, pub i128);
 
-/// Stands for infinity.
-pub(super) const ENDLESS: i128 = i128::MAX;
+pub(super) const INFINITY: i128 = i128::MAX;
 
 /// Converts a value to the unit of an [`Interval`].
 pub(super) fn scaled(value: MetricValue) -> i128 {
@@ -25,7 +24,7 @@ impl Interval {
     pub(crate) const FALSE: Interval = Interval(0, 0);
     pub(crate) const TRUE: Interval = Interval(1, 1);
     /// Any number. This is not a valid value for a condition.
-    pub(crate) const UNKNOWN: Interval = Interval(-ENDLESS, ENDLESS);
+    pub(crate) const UNKNOWN: Interval = Interval(-INFINITY, INFINITY);
 
     pub(crate) fn exactly(value: impl Into<i128>) -> Interval {
         let value = value.into();

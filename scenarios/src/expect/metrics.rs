@@ -8,7 +8,7 @@ use isrlab_sim::cluster::metric::{self, Metric, MetricValue};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use itertools::Itertools;
 
-use super::interval::{ENDLESS, Interval, scaled};
+use super::interval::{INFINITY, Interval, scaled};
 use super::{Condition, Run, Status, failure, never_happened};
 
 /// A name in `given`, or in `holds` without `at`.
@@ -48,14 +48,6 @@ impl Condition<RunQuantity> {
         metrics.unique_by(|it| it.name).collect()
     }
 
-    fn truth(
-        &self,
-        summary: &RunSummary,
-        read: impl Fn(&Metric, &RunSummary) -> Interval,
-    ) -> Interval {
-        truth(&self.expression, summary, read)
-    }
-
     /// Returns a metric whose limits leave no value.
     pub(crate) fn contradiction(&self) -> Option<&'static str> {
         self.metrics().iter().map(|it| it.name).find(|name| {
@@ -66,12 +58,12 @@ impl Condition<RunQuantity> {
 
     /// Whether it is true however the open waits end.
     pub(super) fn is_certain(&self, summary: &RunSummary) -> bool {
-        self.truth(summary, possible) == Interval::TRUE
+        truth(&self.expression, summary, possible) == Interval::TRUE
     }
 
     /// Whether it is false for the measured values.
     pub(super) fn is_false(&self, summary: &RunSummary) -> bool {
-        self.truth(summary, measured) == Interval::FALSE
+        truth(&self.expression, summary, measured) == Interval::FALSE
     }
 
     /// Whether it is false in every run that loses no record.
@@ -80,37 +72,36 @@ impl Condition<RunQuantity> {
             "records_lost" => Interval::exactly(0),
             _ => Interval::UNKNOWN,
         };
-        self.truth(&RunSummary::default(), read) == Interval::FALSE
+        truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
 
     pub(super) fn evaluate(&self, run: Run<'_>) -> (Status, String) {
-        let (summary, metrics) = (run.summary, self.metrics());
-        let values = |shows_waits| {
-            metrics
-                .iter()
-                .map(|it| describe(it, summary, shows_waits))
-                .join(", ")
-        };
+        let summary = run.summary;
+        let metrics = self.metrics();
+        let values = || metrics.iter().map(|it| describe(it, summary)).join(", ");
         if self.is_false(summary) {
             let fails = |part: &_| fails_at_written_duration(part, run);
-            match fails(&self.expression) {
-                true => failure(&values(false), self.failed_clause(fails)),
-                false => run.undecided(),
+            if fails(&self.expression) {
+                failure(&values(), self.failed_clause(fails))
+            } else {
+                run.undecided()
             }
         } else if self.is_certain(summary) {
-            (Status::Held, values(false))
-        } else if self.truth(summary, measured) != Interval::TRUE {
-            (Status::NotTested, values(false))
-        } else if self.truth(summary, with_open_wait) == Interval::TRUE
+            (Status::Held, values())
+        } else if truth(&self.expression, summary, measured) != Interval::TRUE {
+            (Status::NotTested, values())
+        } else if truth(&self.expression, summary, with_open_wait) == Interval::TRUE
             && let Some(metric) = metrics.iter().find(|it| !(it.premise.holds)(summary))
         {
             never_happened(metric.premise.sentence)
         } else {
-            (Status::Undecided, values(true))
+            let mut values = metrics.iter().map(|it| describe_with_wait(it, summary));
+            (Status::Undecided, values.join(", "))
         }
     }
 }
 
+/// Evaluates a condition. `read` returns the range of values of a metric.
 fn truth(
     condition: &Expression<RunQuantity>,
     summary: &RunSummary,
@@ -125,13 +116,13 @@ fn truth(
     })
 }
 
-/// The time of an event that never happened is endless.
+/// The time of an event that never happened is infinite.
 fn measured(metric: &Metric, summary: &RunSummary) -> Interval {
     let is_late =
         || metric.time_so_far(summary).is_some() || is_latency_of_failures(metric, summary);
     match (metric.value)(summary) {
         Some(value) => Interval::exactly(scaled(value)),
-        None if is_late() => Interval::exactly(ENDLESS),
+        None if is_late() => Interval::exactly(INFINITY),
         None => Interval::UNKNOWN,
     }
 }
@@ -144,19 +135,20 @@ fn is_latency_of_failures(metric: &Metric, summary: &RunSummary) -> bool {
 fn with_open_wait(metric: &Metric, summary: &RunSummary) -> Interval {
     let Some(value) = (metric.value)(summary).map(scaled) else {
         let so_far = metric.time_so_far(summary);
-        return so_far.map_or(Interval::UNKNOWN, |it| Interval(scaled(it) + 1, ENDLESS));
+        return so_far.map_or(Interval::UNKNOWN, |it| Interval(scaled(it) + 1, INFINITY));
     };
     let worst = metric
         .open_wait(summary)
-        .map(|it| it.worst.map_or(ENDLESS, scaled));
+        .map(|it| it.worst.map_or(INFINITY, scaled));
     Interval(value, worst.unwrap_or(value))
 }
 
 /// A metric whose premise did not hold proves nothing.
 fn possible(metric: &Metric, summary: &RunSummary) -> Interval {
-    match (metric.premise.holds)(summary) {
-        true => with_open_wait(metric, summary),
-        false => Interval::UNKNOWN,
+    if (metric.premise.holds)(summary) {
+        with_open_wait(metric, summary)
+    } else {
+        Interval::UNKNOWN
     }
 }
 
@@ -179,7 +171,9 @@ fn at_written_duration(metric: &Metric, run: Run<'_>, is_relative: bool) -> Inte
         (None, _) if run.is_shorter() && metric.time_so_far(run.summary).is_some() => {
             with_open_wait(metric, run.summary)
         }
-        (Some(value), true) if run.is_shorter() && !is_relative => Interval(scaled(value), ENDLESS),
+        (Some(value), true) if run.is_shorter() && !is_relative => {
+            Interval(scaled(value), INFINITY)
+        }
         // A limit of 0 means "never", so it also applies to a longer run.
         (Some(value), true) if run.is_longer() => Interval(scaled(value).min(1), scaled(value)),
         _ => measured(metric, run.summary),
@@ -225,10 +219,8 @@ pub(super) fn limits(condition: &Expression<RunQuantity>, name: &str) -> (f64, f
         1e6
     };
     let margin = f64::from(matches!(operator, Less | Greater));
-    let (low, high) = (
-        (limit as f64 + margin) / scale,
-        (limit as f64 - margin) / scale,
-    );
+    let low = (limit as f64 + margin) / scale;
+    let high = (limit as f64 - margin) / scale;
     match (operator, is_mirrored) {
         _ if metric.name != name => open,
         (Equal, _) => (low, high),
@@ -238,16 +230,20 @@ pub(super) fn limits(condition: &Expression<RunQuantity>, name: &str) -> (f64, f
     }
 }
 
-fn describe(metric: &Metric, summary: &RunSummary, shows_wait: bool) -> String {
-    let (name, wait) = (
-        metric.name,
-        metric.open_wait(summary).filter(|_| shows_wait),
-    );
-    let [value, so_far] = [(metric.value)(summary), metric.time_so_far(summary)];
-    match (value.map(with_unit), wait, so_far.map(with_unit)) {
-        (Some(value), Some(wait), _) => format!("{name} = {value}, but {}", wait.reason),
-        (Some(value), ..) => format!("{name} = {value}"),
-        (.., Some(so_far)) => format!("{name} > {so_far} (the run ended first)"),
+fn describe_with_wait(metric: &Metric, summary: &RunSummary) -> String {
+    let text = describe(metric, summary);
+    match (metric.value)(summary).and(metric.open_wait(summary)) {
+        Some(wait) => format!("{text}, but {}", wait.reason),
+        None => text,
+    }
+}
+
+fn describe(metric: &Metric, summary: &RunSummary) -> String {
+    let name = metric.name;
+    let value = (metric.value)(summary).map(with_unit);
+    match (value, metric.time_so_far(summary).map(with_unit)) {
+        (Some(value), _) => format!("{name} = {value}"),
+        (_, Some(so_far)) => format!("{name} > {so_far} (the run ended first)"),
         _ if is_latency_of_failures(metric, summary) => {
             format!("no {name} (records failed, and none was acknowledged)")
         }

@@ -26,7 +26,7 @@ use crate::source::Span;
 #[derive(Clone, Debug)]
 pub struct Expectation {
     pub(crate) index: usize,
-    pub(crate) that: String,
+    pub(crate) sentence: String,
     /// The profiles that it applies to; `None` for every profile.
     pub(crate) under: Option<Vec<Profile>>,
     /// Whether it applies only to the cluster as written in the file.
@@ -34,8 +34,8 @@ pub struct Expectation {
     /// False if it is about the cluster as written, and overrides have changed that.
     pub(crate) in_scope: bool,
     pub(crate) given: Option<Condition<RunQuantity>>,
-    /// The subject, if the file names one.
-    pub(crate) of: Option<String>,
+    /// The value of `of`.
+    pub(crate) subject: Option<String>,
     pub(crate) check: Check,
     pub(crate) span: Span,
 }
@@ -44,14 +44,22 @@ pub struct Expectation {
 pub(crate) enum Check {
     /// The expectation is about another cluster, and is not valid in this one.
     OutOfScope,
-    /// Has the index of a topic, or `None` for the whole cluster.
-    Metrics(Condition<RunQuantity>, Option<usize>),
+    Metrics {
+        condition: Condition<RunQuantity>,
+        /// The index of a topic; `None` for the whole cluster.
+        topic: Option<usize>,
+    },
     Sample(SampleCheck),
     Events(EventCheck),
     Violates(Property, Option<Cause>),
     ViolatesInvariant(String),
-    /// Has a property or [`NOTHING`], and the cluster-wide index of a partition.
-    ViolatesAt(&'static str, usize, SimTime),
+    ViolatesAt {
+        /// A property, or [`NOTHING`].
+        name: &'static str,
+        /// The cluster-wide index.
+        partition: usize,
+        at: SimTime,
+    },
 }
 
 const NOTHING: &str = "nothing";
@@ -67,15 +75,17 @@ impl<Q> Condition<Q> {
     /// Returns the text of the first operand of `&&` that fails. The whole condition must fail.
     fn failed_clause(&self, fails: impl Fn(&Expression<Q>) -> bool) -> &str {
         let is_balanced = |text: &str| text.matches('(').count() == text.matches(')').count();
-        let (mut text, mut expression) = (self.text.as_str(), &self.expression);
+        let mut text = self.text.as_str();
+        let mut expression = &self.expression;
         while let Expression::Binary(Operator::And, operands) = expression
             && let Some((at, _)) = text
                 .rmatch_indices("&&")
                 .find(|it| is_balanced(&text[..it.0]))
         {
-            (text, expression) = match fails(&operands[0]) {
-                true => (&text[..at], &operands[0]),
-                false => (&text[at + 2..], &operands[1]),
+            (text, expression) = if fails(&operands[0]) {
+                (&text[..at], &operands[0])
+            } else {
+                (&text[at + 2..], &operands[1])
             };
         }
         text.trim()
@@ -161,8 +171,8 @@ fn never_happened(premise: &str) -> (Status, String) {
 
 impl Expectation {
     /// Returns the value of `that`: the expectation as a sentence.
-    pub fn that(&self) -> &str {
-        &self.that
+    pub fn sentence(&self) -> &str {
+        &self.sentence
     }
 
     /// Returns its index among the `[[expect]]` tables, from 0.
@@ -173,7 +183,7 @@ impl Expectation {
     /// Returns the metrics in `holds`, each once.
     pub fn metrics(&self) -> Vec<&'static Metric> {
         match &self.check {
-            Check::Metrics(condition, _) => condition.metrics(),
+            Check::Metrics { condition, .. } => condition.metrics(),
             _ => Vec::new(),
         }
     }
@@ -181,7 +191,11 @@ impl Expectation {
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
     /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
     pub fn bounds(&self, metric: &str) -> Option<(f64, f64)> {
-        let Check::Metrics(condition, None) = &self.check else {
+        let Check::Metrics {
+            condition,
+            topic: None,
+        } = &self.check
+        else {
             return None;
         };
         let (low, high) = metrics::limits(&condition.expression, metric);
@@ -192,7 +206,7 @@ impl Expectation {
     /// or describes the course of the run.
     pub fn needs_own_faults(&self) -> bool {
         let describes_course = match &self.check {
-            Check::Metrics(..) => false,
+            Check::Metrics { .. } => false,
             Check::Events(check) => check.expects_a_change(),
             _ => true,
         };
@@ -210,7 +224,7 @@ impl Expectation {
     /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
     pub fn failed_clause<'a>(&self, evidence: &'a str) -> Option<&'a str> {
         let (_, clause) = evidence.rsplit_once(EXPECTED)?;
-        matches!(self.check, Check::Metrics(..)).then_some(clause)
+        matches!(self.check, Check::Metrics { .. }).then_some(clause)
     }
 
     /// Explains why it applies to none of the runs under `profiles`, as a clause.
@@ -250,7 +264,7 @@ impl Expectation {
             Check::Violates(property, cause) => {
                 *property == violation.property && cause.is_none_or(|it| it == violation.cause)
             }
-            Check::Metrics(condition, _) => {
+            Check::Metrics { condition, .. } => {
                 violation.allowed_by.is_some() && condition.requires_loss()
             }
             _ => false,
@@ -260,7 +274,7 @@ impl Expectation {
     /// Returns the property in `violates` and the time in `at`, if it has both.
     pub fn violation_at(&self) -> Option<(&str, SimTime)> {
         match self.check {
-            Check::ViolatesAt(name, _, at) if name != NOTHING => Some((name, at)),
+            Check::ViolatesAt { name, at, .. } if name != NOTHING => Some((name, at)),
             _ => None,
         }
     }
@@ -268,8 +282,8 @@ impl Expectation {
     /// Whether the run must sample its partitions for this expectation.
     pub fn needs_samples(&self) -> bool {
         match &self.check {
-            Check::Sample(check) => matches!(check.subject, Subject::Partition(..)),
-            check => matches!(check, Check::ViolatesAt(..)),
+            Check::Sample(check) => matches!(check.subject, Subject::Partition { .. }),
+            check => matches!(check, Check::ViolatesAt { .. }),
         }
     }
 
@@ -278,7 +292,7 @@ impl Expectation {
         if !self.is_as_written {
             run.written = run.written.max(run.actual);
         }
-        let needs_whole_run = matches!(self.check, Check::Metrics(..) | Check::Events(_));
+        let needs_whole_run = matches!(self.check, Check::Metrics { .. } | Check::Events(_));
         let is_excused = self.is_conditional()
             && self
                 .given
@@ -293,7 +307,7 @@ impl Expectation {
         Verdict {
             index: self.index,
             status,
-            evidence: match &self.of {
+            evidence: match &self.subject {
                 Some(subject) => format!("{subject}: {evidence}"),
                 None => evidence,
             },
@@ -303,7 +317,7 @@ impl Expectation {
     fn unmet_premise(&self, summary: &RunSummary) -> Option<&str> {
         let premises = match &self.check {
             // Each metric has its own.
-            Check::Metrics(..) => Vec::new(),
+            Check::Metrics { .. } => Vec::new(),
             Check::Events(check) => check.premises(),
             Check::Sample(_) if !self.needs_samples() => vec![Premise::LAG],
             _ => vec![Premise::RAN],
@@ -319,7 +333,7 @@ impl Expectation {
             summary, observer, ..
         } = run;
         match &self.check {
-            Check::Metrics(condition, topic) => {
+            Check::Metrics { condition, topic } => {
                 let of_topic = topic.map(|topic| summary.for_topic(topic));
                 let summary = of_topic.as_ref().unwrap_or(summary);
                 condition.evaluate(Run { summary, ..run })
@@ -349,7 +363,8 @@ impl Expectation {
                 run.compare(found, &got, &violated(property.name(), *cause))
             }
             Check::ViolatesInvariant(name) => {
-                let (mut results, wanted) = (summary.invariants.iter(), violated(name, None));
+                let mut results = summary.invariants.iter();
+                let wanted = violated(name, None);
                 let first = results
                     .find(|it| it.name == *name)
                     .and_then(|it| it.violation.as_ref());
@@ -359,7 +374,11 @@ impl Expectation {
                     &wanted,
                 )
             }
-            &Check::ViolatesAt(name, partition, at) => {
+            &Check::ViolatesAt {
+                name,
+                partition,
+                at,
+            } => {
                 let describe =
                     |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
                 let history = summary

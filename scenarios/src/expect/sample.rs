@@ -53,37 +53,57 @@ impl fmt::Display for Sampled {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Subject {
-    /// The cluster-wide index of a partition, and the brokers that have it at some time.
-    Partition(usize, Vec<i32>),
-    /// The name of a mirror, and of the rule that computes its lag. The last field is the index of
-    /// a partition, or `None` for the total.
-    Mirror(String, &'static str, Option<usize>),
-    ShareGroup(String, Option<usize>),
+    Partition {
+        /// The cluster-wide index.
+        index: usize,
+        /// The brokers that have a replica at some time.
+        brokers: Vec<i32>,
+    },
+    Mirror {
+        name: String,
+        /// The rule that computes the lag.
+        rule: &'static str,
+        /// A cluster-wide index; `None` for the total.
+        partition: Option<usize>,
+    },
+    ShareGroup {
+        name: String,
+        /// A cluster-wide index; `None` for the total.
+        partition: Option<usize>,
+    },
 }
 
 impl Subject {
     pub(crate) fn quantities(&self) -> Vec<Sampled> {
-        let (range, brokers) = match self {
-            Subject::Partition(_, brokers) => (HighWatermark..=IsrSize, &brokers[..]),
-            Subject::Mirror(..) => (Leo..=EndAge, &[][..]),
-            Subject::ShareGroup(..) => (HasReportedLag..=PersistedCount, &[][..]),
+        const OF_LAG: &[SampleQuantity] = &[HasReportedLag, ReportedLag, TrueLag, EndAge];
+        let plain = match self {
+            Subject::Partition { .. } => vec![HighWatermark, IsrSize],
+            Subject::Mirror { .. } => [&[Leo, Lro, LagThen], OF_LAG].concat(),
+            Subject::ShareGroup { .. } => [
+                OF_LAG,
+                &[StartOffset, EndOffset, InFlight],
+                &[PersistedStartOffset, PersistedCount],
+            ]
+            .concat(),
         };
-        let plain = SampleQuantity::ALL
-            .into_iter()
-            .filter(|it| range.contains(it));
-        let of_broker = |&id| [InIsr, HasOffset, Offset, Leo].map(|it| Sampled(it, Some(id)));
-        Vec::from_iter(
-            plain
-                .map(|it| Sampled(it, None))
-                .chain(brokers.iter().flat_map(of_broker)),
-        )
+        let mut quantities = Vec::from_iter(plain.into_iter().map(|it| Sampled(it, None)));
+        if let Subject::Partition { brokers, .. } = self {
+            for &id in brokers {
+                quantities.extend([InIsr, HasOffset, Offset, Leo].map(|it| Sampled(it, Some(id))));
+            }
+        }
+        quantities
     }
 
     fn is_in(&self, sample: &LagSample<'_>) -> bool {
         let (name, rule, partition) = match self {
-            Subject::Mirror(name, rule, partition) => (name, *rule, *partition),
-            Subject::ShareGroup(name, partition) => (name, sample.rule, *partition),
-            Subject::Partition(..) => return false,
+            Subject::Mirror {
+                name,
+                rule,
+                partition,
+            } => (name, *rule, *partition),
+            Subject::ShareGroup { name, partition } => (name, sample.rule, *partition),
+            Subject::Partition { .. } => return false,
         };
         (name == sample.actor && rule == sample.rule)
             && partition.map_or(sample.is_total, |it| sample.partition == Some(it))
@@ -102,7 +122,9 @@ impl SampleCheck {
     /// unless the event is a sample of the subject.
     pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<(Status, String)> {
         let read: &dyn Fn(Sampled) -> Option<i64> = match (event, &self.subject) {
-            (Event::Sample(sample), Subject::Partition(index, _)) if sample.partition == *index => {
+            (Event::Sample(sample), Subject::Partition { index, .. })
+                if sample.partition == *index =>
+            {
                 &move |it| of_partition(it, sample)
             }
             (Event::Lag(sample), subject) if subject.is_in(sample) => {
@@ -159,7 +181,8 @@ fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
         (StartOffset, Share { leader, .. }) => Some(leader.start_offset()),
         (EndOffset, Share { leader, .. }) => Some(leader.end_offset()),
         (InFlight, Share { leader, .. }) => {
-            let (start, runs) = (leader.start_offset(), leader.runs());
+            let start = leader.start_offset();
+            let runs = leader.runs();
             Some(
                 runs.map(|(run, _)| (run.last + 1 - run.first.max(start)).max(0))
                     .sum(),

@@ -217,7 +217,10 @@ impl ScenarioFile {
     /// Returns the names of its invariants, including those of its rules.
     pub(crate) fn invariant_names(&self) -> impl Iterator<Item = &str> {
         let of_rules = self.rules.iter().flat_map(|rule| &rule.invariants);
-        (self.invariants.iter().chain(of_rules)).map(|table| table.name.as_str())
+        self.invariants
+            .iter()
+            .chain(of_rules)
+            .map(|table| table.name.as_str())
     }
 
     /// Keeps only the invariants whose names `is_kept` accepts, also in its rules.

@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::{Bytes, Millis, TopicCompression, parse_size};
-use crate::schema::SchemaNode;
 
 /// Settings by Kafka's names, with their values as a file has them. The loader checks both.
 ///
@@ -36,17 +35,13 @@ impl Settings {
         Self(Table::try_from(values).unwrap_or_default())
     }
 
-    /// Whether the setting is given. A debug build asserts that scenarios have this key.
+    /// Whether the setting is given.
     pub fn has(&self, name: &str) -> bool {
-        self.get::<Value>(name).is_some()
+        self.0.contains_key(name)
     }
 
-    /// Returns a value; `None` if it is absent or not a `T`. A debug build asserts that scenarios have this key.
+    /// Returns a value; `None` if it is absent or not a `T`.
     pub fn get<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-        debug_assert!(
-            SchemaNode::tables().any(|table| table.key(name).is_some()),
-            "scenarios have no setting called {name}"
-        );
         self.0.get(name)?.clone().try_into().ok()
     }
 
@@ -57,7 +52,10 @@ impl Settings {
         let value = match serde_json::to_value(&value) {
             Ok(serde_json::Value::Null) => match Value::try_from(value) {
                 Ok(infinite_or_nan) => Ok(infinite_or_nan),
-                Err(_) => return drop(self.0.remove(name)),
+                Err(_) => {
+                    self.0.remove(name);
+                    return;
+                }
             },
             Ok(json) => Value::try_from(json).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
@@ -73,7 +71,7 @@ impl Settings {
     }
 
     /// Returns the settings that start with `prefix`, without it.
-    pub(crate) fn under(&self, prefix: &str) -> Self {
+    pub(crate) fn strip_prefix(&self, prefix: &str) -> Self {
         let strip = |(name, value): (&String, &Value)| {
             Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))
         };

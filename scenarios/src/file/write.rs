@@ -21,13 +21,16 @@ impl ScenarioFile {
         Ok(self.to_document()?.to_string())
     }
 
-    /// Like [`ScenarioFile::to_toml`], with the same errors, for writers that add comments.
+    /// Like [`ScenarioFile::to_toml`], for writers that add comments.
+    ///
+    /// # Errors
+    /// As for [`ScenarioFile::to_toml`].
     pub fn to_document(&self) -> Result<TomlDocument, LoadError> {
         let root = Item::Value(editable(self.to_value()?)).into_table();
         let mut document = DocumentMut::from(root.expect("a struct is a table"));
-        lay_out(&mut document, true);
+        make_sections(&mut document);
         if let Some(links) = document.get_mut("link").and_then(Item::as_table_mut) {
-            lay_out(links, true);
+            make_sections(links);
             links.set_implicit(true);
         }
         Ok(TomlDocument(document))
@@ -40,10 +43,33 @@ impl ScenarioFile {
     }
 
     pub(crate) fn to_value(&self) -> Result<toml::Value, LoadError> {
-        toml::Value::try_from(self).map_err(|error| {
-            let help = format!("seeds and counts can be up to {}", i64::MAX);
-            LoadError::in_file("scenario", error.to_string(), Some(help))
+        toml::Value::try_from(self).map_err(|cause| {
+            let mut error = LoadError::in_file("scenario", cause.to_string(), None);
+            // TOML's error has no path. JSON can hold the number.
+            if let Some(path) =
+                path_of_huge_integer(&serde_json::to_value(self).unwrap_or_default())
+            {
+                error.0.key = path.join(".");
+                error.0.message = "does not fit into a signed 64-bit integer".to_owned();
+                error.0.help = Some(format!("seeds and counts can be up to {}", i64::MAX));
+            }
+            error
         })
+    }
+}
+
+/// Finds an integer above `i64::MAX`. As in the loader's errors, a table in an array has its name or its number.
+fn path_of_huge_integer(value: &serde_json::Value) -> Option<Vec<String>> {
+    let search = |name: String, inner| Some([vec![name], path_of_huge_integer(inner)?].concat());
+    match value {
+        serde_json::Value::Object(table) => table
+            .iter()
+            .find_map(|(key, inner)| search(key.clone(), inner)),
+        serde_json::Value::Array(array) => (1..).zip(array).find_map(|(number, inner)| {
+            let name = inner["name"].as_str();
+            search(name.map_or(format!("{number}"), str::to_owned), inner)
+        }),
+        _ => (value.is_u64() && !value.is_i64()).then(Vec::new),
     }
 }
 
@@ -61,16 +87,24 @@ fn editable(value: toml::Value) -> Value {
     }
 }
 
-/// Turns arrays of inline tables into `[[key]]` sections, and with `sections` inline tables into
-/// `[key]` sections. Each element of a list of lists gets its own line.
-fn lay_out(table: &mut Table, sections: bool) {
+/// Turns inline tables into `[key]` sections, and lays out the arrays.
+fn make_sections(table: &mut Table) {
+    for (_, item) in table.iter_mut() {
+        *item = std::mem::take(item)
+            .into_table()
+            .map_or_else(|other| other, Item::Table);
+    }
+    lay_out_arrays(table);
+}
+
+/// Turns arrays of inline tables into `[[key]]` sections. Each element of a list of lists gets its own line.
+fn lay_out_arrays(table: &mut Table) {
     for (_, item) in table.iter_mut() {
         *item = match std::mem::take(item).into_array_of_tables() {
             Ok(mut tables) => {
-                tables.iter_mut().for_each(|table| lay_out(table, false));
+                tables.iter_mut().for_each(lay_out_arrays);
                 Item::ArrayOfTables(tables)
             }
-            Err(other) if sections => other.into_table().map_or_else(|other| other, Item::Table),
             Err(other) => other,
         };
         if let Some(lists) = item
@@ -129,6 +163,22 @@ impl fmt::Display for TomlDocument {
 #[cfg(test)]
 mod tests {
     use crate::file::*;
+
+    #[test]
+    fn the_error_for_a_huge_integer_names_its_key() {
+        let mut file = ScenarioFile {
+            seed: Some(u64::MAX),
+            ..ScenarioFile::default()
+        };
+        assert_eq!(file.to_toml().unwrap_err().key, "seed");
+        file.seed = Some(i64::MAX as u64);
+        file.topics.push(Topic {
+            name: "orders".into(),
+            partitions: Some(usize::MAX),
+            ..Topic::default()
+        });
+        assert_eq!(file.to_toml().unwrap_err().key, "topic.orders.partitions");
+    }
 
     #[test]
     fn tables_become_sections_with_comments() {

@@ -67,7 +67,8 @@ fn split(line: &str) -> (&str, &str) {
 }
 
 fn unescape(escaped: &str) -> String {
-    let (mut text, mut chars) = (String::new(), escaped.chars());
+    let mut text = String::new();
+    let mut chars = escaped.chars();
     while let Some(c) = chars.next() {
         if c != '\\' {
             text.push(c);

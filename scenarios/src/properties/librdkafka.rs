@@ -56,8 +56,10 @@ pub(super) fn translate(entries: &mut [Entry]) -> bool {
     }
     for entry in &mut *entries {
         if let Some(java) = java_name(entry) {
-            entry.name =
-                (entry.name.replace(bare(entry), java)).replace("consumer.consumer.", "consumer.");
+            entry.name = entry
+                .name
+                .replace(bare(entry), java)
+                .replace("consumer.consumer.", "consumer.");
         }
         let value = match (bare(entry), entry.value.as_str()) {
             ("auto.offset.reset", "smallest" | "beginning") => "earliest",

@@ -136,11 +136,6 @@ pub(crate) struct Properties {
 }
 
 impl Properties {
-    /// Whether `[settings]` has a key of this name.
-    fn is_used(name: &str) -> bool {
-        SchemaNode::section("settings").key(name).is_some()
-    }
-
     /// Whether a setting comes from a file that fits both a broker and a client.
     pub(crate) fn is_ambiguous(&self, name: &str) -> bool {
         self.unused
@@ -198,9 +193,10 @@ impl Properties {
     /// suggests the profile of the brokers' protocol version, or else the newest.
     fn other_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
         let has_zookeeper = self.has_zookeeper?;
-        let (name, wanted, simulated) = match has_zookeeper {
-            true => ("zookeeper.connect", "ZooKeeper", "KRaft"),
-            false => ("process.roles", "KRaft", "ZooKeeper"),
+        let (name, wanted, simulated) = if has_zookeeper {
+            ("zookeeper.connect", "ZooKeeper", "KRaft")
+        } else {
+            ("process.roles", "KRaft", "ZooKeeper")
         };
         let others = profile_names(profiles, |it| {
             it.controller.has_zookeeper() != has_zookeeper
@@ -218,7 +214,7 @@ impl Properties {
     /// Returns the overrides that apply the settings to a scenario, first those of the brokers.
     pub(crate) fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
         let mut layers = Vec::from_iter(self.simulated.values().flat_map(|it| it.layers.clone()));
-        layers.sort_by_key(|layer| !layer.key().is_some_and(Properties::is_used));
+        layers.sort_by_key(|layer| !layer.key().is_some_and(is_settings_key));
         if self.has_librdkafka {
             layers.extend(layers_for(
                 "producer.client.library",
@@ -237,7 +233,9 @@ impl Properties {
         let bytes = read_bytes(path, "a file with settings", |_| None)?;
         let text = String::from_utf8_lossy(&bytes);
         let text = text.trim_start_matches('\u{FEFF}');
-        let is_yaml = (path.extension()).is_some_and(|it| it == "yaml" || it == "yml")
+        let is_yaml = path
+            .extension()
+            .is_some_and(|it| it == "yaml" || it == "yml")
             || text.starts_with('{')
             || looks_like_yaml(text);
         let mut used = 0;
@@ -246,22 +244,8 @@ impl Properties {
         let mut sections = if is_yaml {
             let found = yaml::find(text)
                 .map_err(|error| LoadError::in_file(&file, error.to_string(), None))?;
-            self.has_zookeeper = self.has_zookeeper.or(found.has_zookeeper);
             has_env_file = found.has_env_file;
-            if has_env_file {
-                self.file_notes.push(format!("{file}: {ENV_FILE_HELP}"));
-                self.unused
-                    .push(UnusedSetting::new("env_file", &file, ENV_FILE_HELP));
-            }
-            self.file_notes.extend(found.version_line.map(|line| {
-                format!(
-                    "{file}:{line}: `version` is not read; --profile selects the version of Kafka"
-                )
-            }));
-            used += self.add_topics(&found.topics, &file, scenario)?;
-            for (reader, entries) in &found.connect {
-                used += self.add_connect(*reader, entries, &file, scenario)?;
-            }
+            used += self.add_resources(&found, &file, scenario)?;
             found.sections
         } else {
             let entries = java::entries(text, 1);
@@ -271,8 +255,9 @@ impl Properties {
             vec![entries]
         };
         for entries in &mut sections {
-            let is_broker =
-                (entries.iter()).any(|it| BROKER_MARKS.contains(&setting_name(&it.name).as_str()));
+            let is_broker = entries
+                .iter()
+                .any(|it| BROKER_MARKS.contains(&setting_name(&it.name).as_str()));
             if !is_broker && let Some(reader) = Reader::of(entries, scenario) {
                 used += self.add_connect(reader, &std::mem::take(entries), &file, scenario)?;
             }
@@ -324,6 +309,29 @@ impl Properties {
         Err(LoadError::in_file(&file, message, Some(help.to_owned())))
     }
 
+    /// Adds all of a YAML file but its `sections`, and returns how many settings are used.
+    fn add_resources(
+        &mut self,
+        found: &yaml::Found,
+        file: &str,
+        scenario: &ScenarioFile,
+    ) -> Result<usize, LoadError> {
+        self.has_zookeeper = self.has_zookeeper.or(found.has_zookeeper);
+        if found.has_env_file {
+            self.file_notes.push(format!("{file}: {ENV_FILE_HELP}"));
+            self.unused
+                .push(UnusedSetting::new("env_file", file, ENV_FILE_HELP));
+        }
+        self.file_notes.extend(found.version_line.map(|line| {
+            format!("{file}:{line}: `version` is not read; --profile selects the version of Kafka")
+        }));
+        let mut used = self.add_topics(&found.topics, file, scenario)?;
+        for (reader, entries) in &found.connect {
+            used += self.add_connect(*reader, entries, file, scenario)?;
+        }
+        Ok(used)
+    }
+
     /// Adds the settings of one broker or application, and returns how many of them are used.
     fn add(
         &mut self,
@@ -354,7 +362,7 @@ impl Properties {
                 _ => (readers.clone(), entry.name.as_str()),
             };
             owners.retain(|&owner| match owner {
-                BROKER => is_broker_setting(name) || Properties::is_used(name),
+                BROKER => is_broker_setting(name) || is_settings_key(name),
                 client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
             });
             if owners.is_empty() {
@@ -436,11 +444,13 @@ impl Properties {
         Ok(used)
     }
 
+    /// Records an unused setting, with a note for the user.
     fn note_unused(&mut self, name: &str, place: &str, reason: &str) {
         self.file_notes.push(format!("{place}: {name}: {reason}"));
         self.unused.push(UnusedSetting::new(name, place, reason));
     }
 
+    /// Records an unused setting if it could change the result.
     fn add_unused(&mut self, name: &str, place: &str, reason: &str) {
         if concerns_replication(name) || librdkafka::LIMITS.iter().any(|it| name.starts_with(it)) {
             self.unused.push(UnusedSetting::new(name, place, reason));
@@ -482,6 +492,7 @@ impl Properties {
             .push(format!("{place}{}", hint.unwrap_or_default()));
     }
 
+    /// Records a simulated setting. Fails if its value is invalid, or differs from one of the same rank.
     fn insert(
         &mut self,
         key: &str,
@@ -587,7 +598,7 @@ pub(crate) fn profile_names(
 
 /// Whether a text, read as Java properties, has a setting of Kafka.
 pub(crate) fn looks_like_settings(text: &str) -> bool {
-    (java::entries(text, 1).iter()).any(is_known_entry)
+    java::entries(text, 1).iter().any(is_known_entry)
 }
 
 /// Returns the setting that an unknown name abbreviates, or has after a prefix
@@ -644,13 +655,20 @@ fn has_factor(topic: &Topic, value: &str) -> bool {
 
 /// Converts the name of a container's variable, and drops the prefix of one listener's setting.
 fn setting_name(name: &str) -> String {
-    let variable = (name.strip_prefix("KAFKA_CFG_")).or(name.strip_prefix("KAFKA_"));
+    let variable = name
+        .strip_prefix("KAFKA_CFG_")
+        .or(name.strip_prefix("KAFKA_"));
     let name = variable.map_or(name.to_owned(), |it| it.to_lowercase().replace('_', "."));
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| {
         let mut endings = rest.match_indices('.').map(|(dot, _)| &rest[dot + 1..]);
-        endings.find(|ending| is_setting(ending) && !Properties::is_used(ending))
+        endings.find(|ending| is_setting(ending) && !is_settings_key(ending))
     });
     of_listener.unwrap_or(&name).to_owned()
+}
+
+/// Whether `[settings]` has a key of this name.
+fn is_settings_key(name: &str) -> bool {
+    SchemaNode::section("settings").key(name).is_some()
 }
 
 fn is_known_entry(entry: &Entry) -> bool {
@@ -659,7 +677,7 @@ fn is_known_entry(entry: &Entry) -> bool {
 
 fn is_known(name: &str) -> bool {
     is_setting(name)
-        || Properties::is_used(name)
+        || is_settings_key(name)
         || split_client(name).is_some_and(|(client, name)| is_setting_of(client, name))
 }
 
@@ -669,7 +687,7 @@ fn is_broker_setting(name: &str) -> bool {
 
 /// Whether `[settings]` has this key, although `server.properties` does not.
 fn is_only_in_settings(name: &str) -> bool {
-    Properties::is_used(name) && !is_setting_of(BROKER, name)
+    is_settings_key(name) && !is_setting_of(BROKER, name)
 }
 
 /// Returns who reads a file with these names: a broker, or one or both kinds of client. They share
@@ -683,7 +701,9 @@ fn readers(names: &[&str]) -> Vec<&'static str> {
     }
     // An application may give one file to its producer and its consumer.
     let has_own = |client: &str, other: &str| {
-        (names.iter()).any(|name| is_setting_of(client, name) && !is_setting_of(other, name))
+        names
+            .iter()
+            .any(|name| is_setting_of(client, name) && !is_setting_of(other, name))
     };
     let [producer, consumer] = CLIENTS;
     match (has_own(producer, consumer), has_own(consumer, producer)) {

@@ -65,7 +65,7 @@ pub(crate) fn looks_like_yaml(text: &str) -> bool {
     let lines = text.lines().map(str::trim_end);
     let lines = lines.filter(|line| !line.is_empty() && !line.trim_start().starts_with('#'));
     let is_word = |word: &str| word.chars().all(|c| c.is_alphanumeric() || c == '-');
-    (lines.clone().zip(lines.skip(1))).any(|(line, next)| {
+    lines.clone().zip(lines.skip(1)).any(|(line, next)| {
         line.strip_suffix(':').is_some_and(is_word) && next.starts_with([' ', '-'])
     })
 }
@@ -290,7 +290,9 @@ fn mapping(children: &[Rc<Node>]) -> BTreeMap<String, Rc<Node>> {
 fn chart_setting(key: &str) -> Option<String> {
     let mut name = String::new();
     for c in key.chars() {
-        name.extend(c.is_ascii_uppercase().then_some('.'));
+        if c.is_ascii_uppercase() {
+            name.push('.');
+        }
         name.push(c.to_ascii_lowercase());
     }
     is_setting(&name).then_some(name)
@@ -394,7 +396,9 @@ impl Found {
         };
         // Elsewhere a single word means something else, such as `retries` of a health check.
         let takes_words = is_for_settings || matches!(key, "producer" | "consumer");
-        let has_setting = (entries.iter()).any(|it| it.name.contains('.') && is_setting(&it.name));
+        let has_setting = entries
+            .iter()
+            .any(|it| it.name.contains('.') && is_setting(&it.name));
         entries.retain(|Entry { name, .. }| {
             takes_words
                 || name.contains('.')

@@ -125,7 +125,8 @@ impl FromStr for Axis {
 }
 
 fn parse_values(key: &str, list: &str) -> Result<Vec<AxisValue>, String> {
-    let (mut values, mut seen) = (Vec::new(), HashSet::new());
+    let mut values = Vec::new();
+    let mut seen = HashSet::new();
     for item in split(list).into_iter().map(str::trim) {
         if item.is_empty() {
             return Err(format!("{key} has an empty value"));
@@ -186,7 +187,10 @@ fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> 
 
 /// Splits a list at its commas, except those within brackets, braces and quotes.
 fn split(list: &str) -> Vec<&str> {
-    let (mut items, mut start, mut depth, mut quote) = (Vec::new(), 0, 0usize, None);
+    let mut items = Vec::new();
+    let mut start = 0;
+    let mut depth = 0usize;
+    let mut quote = None;
     for (index, c) in list.char_indices() {
         match (quote, c) {
             (Some(open), c) if c == open => quote = None,

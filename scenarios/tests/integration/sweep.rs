@@ -39,7 +39,9 @@ fn applying(scenario: &Scenario) -> Vec<&str> {
         .expectations()
         .iter()
         .filter(|expectation| expectation.applies_to(&profile));
-    expectations.map(|expectation| expectation.that()).collect()
+    expectations
+        .map(|expectation| expectation.sentence())
+        .collect()
 }
 
 #[test]

@@ -1,0 +1,54 @@
+//! Decides which broker settings a profile has, and which of them it reads.
+
+use isrlab_sim::protocol::{IsrProfile, Profile};
+
+use super::settings::apply;
+use super::{Blueprint, share, throttle, timestamps};
+use crate::diagnostic::Problem;
+use crate::file::{ClusterSettings, Settings};
+
+/// Returns false for a broker setting that the profile ignores, and true for all other keys.
+pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
+    match key {
+        "replica.lag.max.messages" => {
+            profile.isr_profile == IsrProfile::MaxMessages || profile.custom.is_some()
+        }
+        "broker.heartbeat.interval.ms" | "broker.session.timeout.ms" => {
+            !profile.controller.has_zookeeper()
+        }
+        "zookeeper.session.timeout.ms" | "controller.partition.time" => {
+            profile.controller.has_zookeeper()
+        }
+        _ if key.starts_with("socket.connection.setup.") => profile.has_setup_timeout,
+        _ => true,
+    }
+}
+
+/// Whether the brokers of a profile know a key of `[settings]`. Others are an error in a scenario.
+pub(crate) fn has_setting(name: &str, profile: &Profile) -> bool {
+    !timestamps::lacks_broker_key(profile, name)
+        && !share::lacks_key(profile.share, name)
+        && !throttle::lacks_key(profile, name)
+        && (name != "eligible.leader.replicas.version" || profile.with_elr(true).is_some())
+}
+
+/// Returns `[settings]` without the keys from `server.properties` that the profile lacks.
+pub(crate) fn settings_under(blueprint: &Blueprint, profile: &Profile) -> Settings {
+    let mut settings = blueprint.file.settings.clone().unwrap_or_default();
+    let is_property = |key: &str| blueprint.properties.iter().any(|name| name == key);
+    settings
+        .0
+        .retain(|key, _| !is_property(key) || has_setting(key, profile));
+    settings
+}
+
+/// Checks the values from `server.properties`, including those that [`settings_under`] removes.
+pub(crate) fn check_properties(blueprint: &Blueprint) -> Result<(), Problem> {
+    let (Some(given), [_, ..]) = (&blueprint.file.settings, &blueprint.properties[..]) else {
+        return Ok(());
+    };
+    let at = blueprint.root.entry("settings");
+    apply(given, blueprint.compare[0].defaults, at)?;
+    apply(given, ClusterSettings::default(), at)?;
+    share::apply(given, &mut Default::default(), at)
+}
