@@ -53,7 +53,8 @@ impl Definitions {
         let tables = scenario.file().rules.iter().cloned();
         Ok(Definitions {
             rules: tables.zip(scenario.rules().iter().cloned()).collect(),
-            invariants: (invariants.into_iter())
+            invariants: invariants
+                .into_iter()
                 .flat_map(|file| file.tables.into_iter().zip(file.invariants))
                 .collect(),
             settings: scenario.file().settings.clone().unwrap_or_default(),

@@ -3,8 +3,9 @@
 use isrlab_checker::{PropertyInfo, PropertyKind, Verdict};
 use itertools::Itertools;
 
-use crate::check::summary::{self, NO_FAULTS, guarantees, listed};
+use crate::check::summary::{self, NO_FAULTS, guarantees};
 use crate::check::{Cell, Results};
+use crate::text::listed;
 
 const QUIET: &str = "a lag was reported after the producers stopped";
 
@@ -22,14 +23,18 @@ pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
 
 /// Returns the results of one property.
 pub(crate) fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {
-    (results.matrix.iter())
+    results
+        .matrix
+        .iter()
         .filter(|cell| cell.property == property)
         .collect()
 }
 
 /// Returns the names of the profiles that were checked.
 fn profiles(results: &Results) -> Vec<&str> {
-    (results.matrix.iter())
+    results
+        .matrix
+        .iter()
         .map(|cell| cell.profile.as_str())
         .unique()
         .collect()
@@ -38,9 +43,11 @@ fn profiles(results: &Results) -> Vec<&str> {
 /// Lists the conditions under which a property holds for every profile. `None` if there are none.
 pub(crate) fn holds_when(results: &Results, property: &str) -> Option<String> {
     let cells = cells(results, property);
-    let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
+    let mut conditions = cells.iter().map(|cell| cell.when).unique().collect_vec();
     conditions.retain(|when| {
-        (cells.iter()).all(|cell| cell.when != *when || cell.verdict == Verdict::Holds)
+        cells
+            .iter()
+            .all(|cell| cell.when != *when || cell.verdict == Verdict::Holds)
     });
     (!conditions.is_empty()).then(|| listed(&conditions, "and"))
 }
@@ -50,7 +57,7 @@ pub(crate) fn violated_when(results: &Results, mut cells: Vec<&Cell>) -> Option<
     cells.retain(|cell| cell.verdict == Verdict::Violated);
     let phrase = |cells: &[&Cell]| {
         if cells.len() == profiles(results).len() {
-            return cells[0].when.clone();
+            return cells[0].when.to_owned();
         }
         let names = cells.iter().map(|cell| &cell.profile).join(", ");
         format!("{} ({names})", cells[0].when)
@@ -84,16 +91,20 @@ pub(crate) fn monotonicity(results: &Results) -> Vec<String> {
 
 /// Recommends a profile if it was checked without faults, and kept every guarantee.
 pub(crate) fn recommendation(results: &Results, profile: &str, formula: &str) -> Option<String> {
-    let verdicts = (results.matrix.iter())
+    let verdicts = results
+        .matrix
+        .iter()
         .filter(|cell| cell.profile == profile && cell.when == NO_FAULTS)
         .filter(|cell| results.property(cell).kind == PropertyKind::Guarantee)
         .map(|cell| cell.verdict);
-    (verdicts.dedup().eq([Verdict::Holds]))
+    verdicts
+        .dedup()
+        .eq([Verdict::Holds])
         .then(|| format!("Use {profile}: {formula}. It keeps every guarantee {NO_FAULTS}."))
 }
 
 /// Sets the summary and the footer. `origins` has the name and the origin of every profile.
-pub(crate) fn publish(results: &mut Results, summary: Vec<String>, origins: &[(&str, &str)]) {
+pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>, origins: &[(&str, &str)]) {
     if !results.survey || summary.is_empty() {
         guarantees(results);
     }
@@ -105,17 +116,23 @@ pub(crate) fn publish(results: &mut Results, summary: Vec<String>, origins: &[(&
     };
     results.summary.splice(at..at, summary);
 
-    let bounds = (results.reports.iter())
+    let bounds = results
+        .reports
+        .iter()
         .map(|report| report.bound.split(", ").collect_vec())
         .collect_vec();
-    let common = (bounds.iter().flatten().unique())
+    let common = bounds
+        .iter()
+        .flatten()
+        .unique()
         .filter(|part| bounds.iter().all(|bound| bound.contains(part)))
         .join(", ");
     let checked = origins
         .iter()
         .filter(|(profile, _)| profiles(results).contains(profile))
         .collect_vec();
-    let legend = (checked.chunk_by(|a, b| a.1 == b.1))
+    let legend = checked
+        .chunk_by(|a, b| a.1 == b.1)
         .map(|alike| {
             format!(
                 "{}: {}.",

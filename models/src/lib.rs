@@ -24,7 +24,6 @@ pub mod timestamps;
 
 pub use definitions::Definitions;
 pub use error::CheckError;
-pub(crate) use replay::Replay;
 pub use replay::ReplayError;
 
 /// All checks. To add one, add its entry here.

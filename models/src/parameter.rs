@@ -38,7 +38,7 @@ pub enum ParameterKind {
         /// `None` if the model derives it from other parameters, or does without.
         default: Option<u32>,
     },
-    /// Any number of these names. No name means all.
+    /// Any number of these names. The help text gives the default.
     Names(fn() -> Vec<&'static str>),
     /// A switch that is off by default.
     Flag,
@@ -365,7 +365,9 @@ pub(crate) fn in_range(
     value: impl Into<u32>,
     range: RangeInclusive<u32>,
 ) -> Result<(), CheckError> {
-    let (value, min, max) = (value.into(), *range.start(), *range.end());
+    let value = value.into();
+    let min = *range.start();
+    let max = *range.end();
     if range.contains(&value) {
         Ok(())
     } else {
@@ -376,12 +378,4 @@ pub(crate) fn in_range(
             max,
         })
     }
-}
-
-/// Lists the counts that are not 0 with their nouns, as in `2 records, 1 fail-over`.
-pub(crate) fn counted(counts: &[(u32, &str)]) -> String {
-    let counts = counts.iter().filter(|(count, _)| *count > 0);
-    counts
-        .map(|(count, noun)| format!("{count} {noun}{}", if *count == 1 { "" } else { "s" }))
-        .join(", ")
 }

@@ -3,18 +3,8 @@
 use isrlab_checker::trace::Trace;
 use isrlab_sim::engine::SimDuration;
 
-/// A model whose counterexamples the simulator may be able to replay.
-pub(crate) trait Replay {
-    /// Converts a counterexample of this model into the text of a scenario file.
-    ///
-    /// # Errors
-    /// If the simulator cannot replay it.
-    fn scenario(&self, _counterexample: &Trace) -> Result<String, ReplayError> {
-        Err(ReplayError::Unsupported(
-            "the simulator cannot replay this model; use --out DIR to write its counterexamples as text",
-        ))
-    }
-}
+/// Converts a counterexample of one model into the text of a scenario file.
+pub(crate) type Replay = dyn Fn(&Trace) -> Result<String, ReplayError> + Send + Sync;
 
 /// The reason why a counterexample cannot become a scenario.
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Budget, Graph, Measure, Schedule, Setting, Snapshot, Start, TimedEvent,
+    Action, Behaviour, Budget, Counter, Graph, Schedule, Setting, Snapshot, Start, TimedEvent,
     Witness, exact_bound, scenario, verify,
 };
 use isrlab_scenarios::{ExpectationObserver, Status};
@@ -132,9 +132,9 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                     ..Setting::of(rule).with_lag(lag)
                 };
                 let graph = Graph::explore(&setting, &Budget::unlimited()).expect("no limit");
-                let measures = Measure::ALL.into_iter().filter(|it| it.applies(&setting));
+                let counters = Counter::ALL.into_iter().filter(|it| it.applies(&setting));
                 let bounds = Vec::from_iter(
-                    measures.map(|it| (it, exact_bound(&graph, it, &Budget::unlimited()).unwrap())),
+                    counters.map(|it| (it, exact_bound(&graph, it, &Budget::unlimited()).unwrap())),
                 );
                 for witness in verify(&setting, &bounds, &Budget::unlimited())
                     .unwrap()
@@ -146,7 +146,7 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                         replay_witness(witness),
                         [""; 0],
                         "{setting}: {}",
-                        witness.measure
+                        witness.counter
                     );
                     replayed += 1;
                 }

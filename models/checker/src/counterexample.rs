@@ -1,6 +1,6 @@
 //! Builds a [`Trace`] from the states on a violating path, and the reverse.
 
-use super::Describe;
+use crate::Describe;
 use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, ViolatedProperty};
 
 /// Returns the states and actions of a counterexample, or `None` if it is not from this model.

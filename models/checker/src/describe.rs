@@ -8,7 +8,7 @@ use std::hash::Hash;
 
 use stateright::{Expectation, Model, Property};
 
-use super::property::{
+use crate::property::{
     Condition, Indexed, PropertyDef, PropertyInfo, PropertyResults, properties_of,
 };
 use crate::trace::{PathStep, Variable};

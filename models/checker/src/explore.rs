@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use itertools::Itertools;
 use stateright::{Expectation, Model, Property};
 
-use super::{Describe, Indexed};
+use crate::{Describe, Indexed};
 
 /// A model whose states are numbers. It erases the types, so stateright's server is compiled only
 /// once.

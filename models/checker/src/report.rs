@@ -116,7 +116,10 @@ impl Report {
         let states = counters.states.load(Relaxed);
         let [taken, premises, violated] = [&counters.taken, &counters.premises, &counters.violated]
             .map(|counts| counts.each_ref().map(|count| count.load(Relaxed)));
-        let actions = (model.action_kinds().into_iter().zip(taken))
+        let actions = model
+            .action_kinds()
+            .into_iter()
+            .zip(taken)
             .filter(|(kind, _)| model.has_kind(kind))
             .map(|(kind, taken)| ActionCount { kind, taken });
         let properties = model

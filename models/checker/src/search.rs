@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, Model};
 
-use super::describe::Evaluator;
-use super::instrumented::{Counters, Instrumented};
-use super::limits::{Limits, StopReason};
-use super::report::Report;
-use super::trace::PathStep;
-use super::{Describe, PropertyKind, counterexample};
+use crate::describe::Evaluator;
+use crate::instrumented::{Counters, Instrumented};
+use crate::limits::{Limits, StopReason};
+use crate::report::Report;
+use crate::trace::PathStep;
+use crate::{Describe, PropertyKind, counterexample};
 
 /// Interval between checks of the limits, and between progress reports.
 const TICK: Duration = Duration::from_millis(25);
@@ -21,6 +21,9 @@ const TICK: Duration = Duration::from_millis(25);
 pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
 
 /// Visits every reachable state of a model, unless one of the `limits` stops it.
+///
+/// # Panics
+/// If the model panics, or its description names a property that it lacks.
 pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) -> Report {
     let started = Instant::now();
     let mut stopped = limits.reached(started);

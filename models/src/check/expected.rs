@@ -15,7 +15,7 @@ const TABLES: [&str; 4] = [
 
 /// One row of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expectation {
+pub struct ExpectedResult {
     /// The model and its bound: [`Report::model`].
     pub model: String,
     /// Distinct states of the whole space.
@@ -47,6 +47,13 @@ pub enum Comparison {
     NotInTable,
 }
 
+impl Comparison {
+    /// Whether the result contradicts the table.
+    pub fn is_changed(&self) -> bool {
+        matches!(self, Self::Changed(_))
+    }
+}
+
 impl serde::Serialize for Comparison {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
@@ -54,7 +61,7 @@ impl serde::Serialize for Comparison {
 }
 
 /// Returns the rows of all tables.
-pub fn table() -> Vec<Expectation> {
+pub fn table() -> Vec<ExpectedResult> {
     TABLES
         .iter()
         .flat_map(|table| table.lines().skip(1))
@@ -64,10 +71,10 @@ pub fn table() -> Vec<Expectation> {
         .collect()
 }
 
-fn parse_row(row: &str) -> Option<Expectation> {
+fn parse_row(row: &str) -> Option<ExpectedResult> {
     let [model, states, depth, property, verdict, counterexample] =
         row.split(';').map(str::trim).collect_array()?;
-    Some(Expectation {
+    Some(ExpectedResult {
         model: model.to_owned(),
         distinct_states: states.parse().ok()?,
         depth: depth.parse().ok()?,
@@ -81,7 +88,7 @@ fn parse_row(row: &str) -> Option<Expectation> {
 }
 
 /// Compares one property of a report with the table.
-pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport) -> Comparison {
+pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyReport) -> Comparison {
     let expected = table
         .iter()
         .find(|row| row.model == report.model && row.property == property.name);

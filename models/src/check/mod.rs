@@ -10,7 +10,7 @@ pub(crate) mod summary;
 
 use std::sync::Arc;
 
-pub use expected::{Comparison, Expectation, compare, table};
+pub use expected::{Comparison, ExpectedResult, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use itertools::Itertools;
 pub use results::{Cell, ProfileResult, Results, Sentence};
@@ -19,7 +19,7 @@ pub(crate) use search::Search;
 
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
-use crate::replay::Replay;
+use crate::replay::{Replay, ReplayError};
 
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
@@ -74,7 +74,8 @@ impl Request {
             ("require", &self.required),
             ("allow", &self.allowed),
         ];
-        (lists.into_iter())
+        lists
+            .into_iter()
             .flat_map(|(option, names)| names.iter().map(move |name| (option, name.as_str())))
             .filter(|named| *named != ("allow", ALL))
     }
@@ -169,31 +170,40 @@ pub(crate) struct StateSpace {
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<&'static str>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
-    pub(crate) when: String,
-    /// Converts a counterexample into a scenario.
-    pub(crate) replay: Arc<dyn Replay + Send + Sync>,
+    pub(crate) when: &'static str,
+    pub(crate) replay: Arc<Replay>,
 }
 
 impl StateSpace {
-    pub(crate) fn new(profile: &str, model: impl Describe + Replay) -> Self {
-        let (checker, replay) = (Arc::new(Checker::described(model.clone())), Arc::new(model));
+    /// Returns one whose counterexamples cannot be replayed.
+    pub(crate) fn new(profile: &str, model: impl Describe) -> Self {
+        const NO_REPLAY: &str = "the simulator cannot replay this model; use --out DIR to write its counterexamples as text";
         Self {
-            checker,
+            checker: Arc::new(Checker::described(model)),
             profile: profile.to_owned(),
             subject: profile.to_owned(),
             condition: None,
-            when: String::new(),
-            replay,
+            when: "",
+            replay: Arc::new(|_| Err(ReplayError::Unsupported(NO_REPLAY))),
         }
     }
 
-    /// Labels the model with the name and the phrase of its [`Condition`].
-    pub(crate) fn under(self, condition: &'static str, when: &str) -> Self {
-        Self {
-            condition: Some(condition),
-            when: when.to_owned(),
-            ..self
-        }
+    /// Returns one for each condition and profile. `build` gets the profile and the condition's faults.
+    pub(crate) fn matrix<P: Copy, C: Copy>(
+        conditions: &[Condition<C>],
+        profiles: &[P],
+        build: impl Fn(P, C) -> Result<Self, CheckError>,
+    ) -> Result<Vec<Self>, CheckError> {
+        let pairs = conditions.iter().cartesian_product(profiles);
+        pairs
+            .map(|(condition, &profile)| {
+                Ok(Self {
+                    condition: Some(condition.name),
+                    when: condition.when,
+                    ..build(profile, condition.faults)?
+                })
+            })
+            .collect()
     }
 }
 

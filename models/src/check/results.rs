@@ -79,11 +79,9 @@ pub struct Cell {
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
     pub comparison: Comparison,
-    /// False only if `comparison` is [`Comparison::Changed`].
-    pub as_expected: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
-    pub(crate) when: String,
+    pub(crate) when: &'static str,
     /// An index into [`Results::reports`].
     pub(crate) report: usize,
     /// A model that has the property, for stateright's Explorer.
@@ -114,11 +112,10 @@ impl Cell {
             fails: false,
             value: None,
             counterexample_states: property.counterexample_states(),
-            as_expected: !matches!(comparison, Comparison::Changed(_)),
             comparison,
             unit: None,
             checker,
-            when: String::new(),
+            when: "",
             report: 0,
             scenario,
         }
@@ -130,7 +127,7 @@ impl Cell {
             || self.kind == PropertyKind::Guarantee
                 && !is_documented
                 && !request.allows(&self.property);
-        must_hold && self.verdict == Verdict::Violated || survey && !self.as_expected
+        must_hold && self.verdict == Verdict::Violated || survey && self.comparison.is_changed()
     }
 }
 
@@ -204,13 +201,12 @@ impl Results {
                     continue;
                 }
                 let replay = Arc::clone(&space.replay);
-                let scenario: ToScenario =
-                    Box::new(move |trace| trace.map(|trace| replay.scenario(trace)).transpose());
+                let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
                 self.matrix.push(Cell {
                     profile: space.profile.clone(),
                     condition: space.condition.map(str::to_owned),
                     model: report.model.clone(),
-                    when: space.when.clone(),
+                    when: space.when,
                     report: self.reports.len(),
                     ..Cell::new(
                         property,
@@ -244,8 +240,10 @@ impl Results {
                 || sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property);
         }
         self.selected = self.select(&request.properties);
-        self.lacks_required =
-            (self.sentences.iter()).any(|it| request.requires(&it.property) && it.is_untested());
+        self.lacks_required = self
+            .sentences
+            .iter()
+            .any(|it| request.requires(&it.property) && it.is_untested());
         self.untested = self.untested();
         for report in &self.reports {
             self.unexercised.extend(
@@ -298,7 +296,7 @@ impl Results {
             _ => CheckKind::Guarantee,
         };
         let (status, mut evidence) = match cell.verdict {
-            _ if self.survey && !cell.as_expected => {
+            _ if self.survey && cell.comparison.is_changed() => {
                 (Status::Violated, cell.comparison.to_string())
             }
             _ if cell.fails => (Status::Violated, self.property(cell).statement.to_string()),
@@ -320,11 +318,17 @@ impl Results {
     }
 
     /// Returns the report of the search that a cell comes from.
+    ///
+    /// # Panics
+    /// May panic if the cell is from other results.
     pub fn report(&self, cell: &Cell) -> &Report {
         &self.reports[cell.report]
     }
 
     /// Returns the details of a cell.
+    ///
+    /// # Panics
+    /// May panic if the cell is from other results.
     pub fn property(&self, cell: &Cell) -> &PropertyReport {
         self.report(cell)
             .property(&cell.property)

@@ -63,7 +63,8 @@ impl<'a> Search<'a> {
     ) -> Vec<R> {
         let is_out_of_memory =
             |result: &R| report(result).is_some_and(|it| it.stopped == Some(StopReason::Memory));
-        let (limits, started) = (&self.request.limits, self.started);
+        let limits = &self.request.limits;
+        let started = self.started;
         let search = |index: usize, states: &AtomicU64| {
             let timeout = limits
                 .timeout

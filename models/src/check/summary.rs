@@ -1,40 +1,16 @@
 //! Summarises the results of a check in sentences.
 
-use std::borrow::Borrow;
-
 use isrlab_checker::{PropertyKind, Verdict};
 use itertools::Itertools;
 
 use super::results::{Cell, ProfileResult, Results, Sentence};
-use crate::text::capitalize;
+use crate::text::{capitalize, listed};
 
 /// The circumstances of a model without faults.
 pub(crate) const NO_FAULTS: &str = "without faults";
 
 /// The name of the property that a summary lists first.
 pub(crate) const MONOTONE: &str = "monotone";
-
-/// Joins items as in `a, b or c`.
-pub(crate) fn listed(items: &[impl Borrow<str>], conjunction: &str) -> String {
-    match items {
-        [most @ .., last] if !most.is_empty() => {
-            format!("{} {conjunction} {}", most.join(", "), last.borrow())
-        }
-        _ => items.concat(),
-    }
-}
-
-/// Returns the circumstances in which these results are violated.
-pub(crate) fn violated_when<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Vec<&'a str> {
-    let violated = cells
-        .into_iter()
-        .filter(|cell| cell.verdict == Verdict::Violated);
-    violated
-        .map(|cell| cell.when.as_str())
-        .filter(|when| !when.is_empty())
-        .unique()
-        .collect_vec()
-}
 
 /// Returns a sentence for each property, with lag monotonicity first.
 pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
@@ -44,7 +20,6 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
                 == (&first.property, &first.profile, &first.condition)
         });
         let (index, worst) = cells
-            .clone()
             .rev()
             .max_by_key(|(_, cell)| cell.verdict)
             .expect("`first` is one");
@@ -53,10 +28,7 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
             condition: first.condition.clone(),
             cell: Some(index),
             verdict: worst.verdict,
-            detail: match first.condition {
-                Some(_) => String::new(),
-                None => listed(&violated_when(cells.map(|(_, cell)| cell)), "or"),
-            },
+            detail: String::new(),
         }
     };
     let sentence = |first: &Cell| {
@@ -147,7 +119,7 @@ pub(super) fn lead_with_required(results: &mut Results) {
         results
             .matrix
             .iter()
-            .filter(|cell| results.survey && cell.fails && cell.as_expected)
+            .filter(|cell| results.survey && cell.fails && !cell.comparison.is_changed())
     };
     let lines = failures()
         .map(|cell| &*cell.property)

@@ -7,7 +7,8 @@ use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
 use crate::error::CheckError;
-use crate::parameter::{Values, counted, in_range};
+use crate::parameter::{Values, in_range};
+use crate::text::counted;
 
 pub(crate) const BROKERS_MAX: usize = 4;
 /// The limit on all faults together if no option names a fault.
@@ -264,7 +265,9 @@ impl Bounds {
                 .own_limits()
                 .map(|(name, _, it)| format!("--{name} {it}")),
         );
-        words.extend(budget.delays.is_none().then(|| "--every-order".to_owned()));
+        if budget.delays.is_none() {
+            words.push("--every-order".to_owned());
+        }
         if self.late != MESSAGE_KINDS {
             words.extend(self.late.iter().map(|it| format!("--late {it}")));
         }
@@ -292,17 +295,20 @@ impl fmt::Display for Bounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |count: u8, noun: &str| match count {
             0 => format!("no {noun}"),
-            2.. if noun.ends_with(['s', 'h']) => format!("{count} {noun}es"),
-            _ => counted(&[(count.into(), noun)]),
+            _ => counted(count, noun),
         };
         let budget = &self.budget;
         let mut parts = vec![count(self.brokers, "broker")];
-        parts.extend((self.replicas != self.brokers).then(|| count(self.replicas, "replica")));
+        if self.replicas != self.brokers {
+            parts.push(count(self.replicas, "replica"));
+        }
         parts.push(count(self.records, "record"));
         parts.push(format!("min.insync.replicas {}", self.min_isr));
         if budget.is_shared() {
             parts.push(count(budget.faults, "fault") + " in all");
-            parts.extend((!budget.allows(Fault::DiskLoss)).then(|| count(0, "disk loss")));
+            if !budget.allows(Fault::DiskLoss) {
+                parts.push(count(0, "disk loss"));
+            }
         }
         parts.extend(
             budget

@@ -18,7 +18,7 @@ use super::story::{self, broker};
 use super::world::{Moment, State};
 use crate::text::capitalize;
 
-/// A livelock has no last step, so a story tells only this many steps of a failed recovery.
+/// A livelock has no last step, so a story has only this many steps of a failed recovery.
 const RECOVERY_STEPS_MAX: usize = 12;
 
 impl Indexed for Cluster {
@@ -120,7 +120,8 @@ impl Describe for Cluster {
     }
 
     fn variables(&self, state: &State) -> Vec<Variable> {
-        let (nodes, records) = (&state.nodes, (1u32..).zip(&state.ledger.records));
+        let nodes = &state.nodes;
+        let records = (1u32..).zip(&state.ledger.records);
         let acknowledged = records
             .filter(|(_, it)| it.is_acknowledged)
             .map(|(number, _)| number);
@@ -191,7 +192,7 @@ impl Cluster {
         sentences
     }
 
-    /// Tells what restarts and timers lead to, from a state that violates `recovers`.
+    /// Describes what restarts and timers lead to, from a state that violates `recovers`.
     fn recovery_sentences(&self, state: &State) -> Vec<String> {
         let mut sentences = Vec::new();
         let last = self.failed_recovery(state, &mut |from, action| {
@@ -222,7 +223,7 @@ impl Cluster {
     }
 }
 
-/// Returns a clause for each.
+/// Returns one clause about the partition, and one about the logs.
 fn partition_and_logs(state: &State) -> [String; 2] {
     let partition = state.nodes.partition();
     let mut logs = state
@@ -272,7 +273,8 @@ fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
 
 /// Names the record that violates a guarantee, if that is about single records.
 fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
-    let (view, records) = (state.nodes.view(), (1..).zip(&state.ledger.records));
+    let view = state.nodes.view();
+    let records = (1..).zip(&state.ledger.records);
     records
         .filter(|(_, it)| {
             it.is_committed && it.is_guaranteed() != (guarantee == Guarantee::NothingIsLost)
@@ -281,9 +283,10 @@ fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
             let problem = match guarantee {
                 Guarantee::CandidatesComplete => {
                     let id = BrokerId(view.incomplete_candidate(record.id)? as u16);
-                    let condition = match state.nodes.partition().replicas.contains(&id) {
-                        true => "",
-                        false => " once a reassignment adds that broker again",
+                    let condition = if state.nodes.partition().replicas.contains(&id) {
+                        ""
+                    } else {
+                        " once a reassignment adds that broker again"
                     };
                     format!("{} can be elected without it{condition}", broker(id))
                 }

@@ -26,7 +26,7 @@ pub(crate) enum Effect {
     Send(Lane, Shared<Message>),
     /// A leader has appended a record under this `min.insync.replicas`.
     Appended(RecordId, u8),
-    /// Has the index of the record.
+    /// A leader has acknowledged the record with this index.
     Acknowledged(usize),
     Stopped(BrokerId),
     Halted(BrokerId),
@@ -98,10 +98,10 @@ impl Effects for Recorder<'_> {
     }
 
     fn set_timer(&mut self, at: SimTime, timer: Timer) {
-        if let Timer::Broker(incarnation, timer) = timer
+        if let Timer::Broker(generation, timer) = timer
             && (at == NOW || timer == BrokerTimer::OpenPorts)
         {
-            self.due.push_back((incarnation, timer));
+            self.due.push_back((generation, timer));
         }
     }
 
@@ -121,7 +121,7 @@ impl Effects for Recorder<'_> {
 
     fn connect(&mut self, leader: BrokerId, _: u32) -> (ConnectionId, Generation) {
         (
-            Lane::fetch(self.broker(), leader, true).link(),
+            Lane::fetch(self.broker(), leader).link(),
             Generation::default(),
         )
     }

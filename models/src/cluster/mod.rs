@@ -1,6 +1,6 @@
 //! Searches the simulator's own brokers and controller.
 //!
-//! This model has no search for ISRs, elections or truncation. It is only the environment of the
+//! This model has no rules for ISRs, elections or truncation. It is only the environment of the
 //! [nodes](isrlab_sim::protocol::node): a network, faults, and a clock that stands still.
 //!
 //! A *step* is a record, a fault, a timer or a late message. The messages that it causes arrive
@@ -23,6 +23,8 @@ mod world;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use isrlab_checker::Verdict;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -33,7 +35,7 @@ use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 use bounds::Bounds;
 use model::Cluster;
-use survey::{Search, searches};
+use survey::{SEARCHES, Search};
 
 const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, request timeouts, \
     periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
@@ -48,7 +50,7 @@ pub(crate) static CHECK: Check = Check {
     parameters: &[
         Parameter::names(
             "search",
-            || searches().map(|it| it.name).collect(),
+            || SEARCHES.iter().map(|it| it.name).collect(),
             "Take the profile and bounds of this search of the survey; repeatable. Other options change them",
         ),
         Parameter::flag("all", "Add the large searches to the survey").keeps_survey(),
@@ -122,12 +124,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
         return Err(CheckError::Unrepresentable(what));
     }
     if values.is_survey() || values.is_given("search") {
-        let searches = values.chosen_or(
-            "search",
-            &searches().collect_vec(),
-            |it| it.name,
-            |it| !it.is_large,
-        );
+        let searches = values.chosen_or("search", SEARCHES, |it| it.name, |it| !it.is_large());
         let space = |search: Search| {
             let merged = search.values(values);
             state_space(search.name, profiles(&merged).last(), &merged, values)
@@ -137,7 +134,9 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
     let mut profiles = profiles(values)
         .unique_by(|it| it.base_name())
         .collect_vec();
-    profiles.extend(profiles.is_empty().then(latest));
+    if profiles.is_empty() {
+        profiles.push(latest());
+    }
     profiles
         .into_iter()
         .map(|it| state_space(it.base_name(), Some(it), values, values))
@@ -183,8 +182,10 @@ fn state_space(
         subject += " (only the given steps)";
         model = model.following(values.names("steps").iter().flat_map(|it| it.split(',')))?;
     }
+    let replayed = model.clone();
     Ok(StateSpace {
         subject,
+        replay: Arc::new(move |trace| replayed.scenario(trace)),
         ..StateSpace::new(search, model)
     })
 }

@@ -71,7 +71,8 @@ impl Cluster {
         self,
         names: impl Iterator<Item = &'a str>,
     ) -> Result<Self, CheckError> {
-        let (mut state, mut script) = (self.initial_state(), Vec::new());
+        let mut state = self.initial_state();
+        let mut script = Vec::new();
         for (number, name) in (1..).zip(names) {
             let mut actions = Vec::new();
             self.actions(&state, &mut actions);
@@ -153,10 +154,13 @@ impl Cluster {
         broker: &Broker,
         steps: &mut Vec<Step>,
     ) {
-        let (nodes, leader) = (&state.nodes, broker.replica(REPLICA).state());
+        let nodes = &state.nodes;
+        let leader = broker.replica(REPLICA).state();
         if leader.is_leading() && broker.is_serving() {
             let record = state.ledger.records.len() as u8;
-            steps.extend((record < self.bounds.records).then_some(Step::Produce(id, record)));
+            if record < self.bounds.records {
+                steps.push(Step::Produce(id, record));
+            }
             steps.extend(leader.follower_slots().map(|slot| Step::LagTimeout {
                 leader: id,
                 follower: BrokerId(slot as u16),
@@ -169,10 +173,14 @@ impl Cluster {
             Some(_) => steps.push(Step::Expire(id)),
             None => {}
         }
-        steps.extend((nodes.partition().leader != Some(id)).then_some(Step::Elect(id)));
+        if nodes.partition().leader != Some(id) {
+            steps.push(Step::Elect(id));
+        }
         if broker.is_running() {
             steps.extend([Step::Crash(id), Step::LoseDisk(id)]);
-            steps.extend((!broker.is_stopping()).then_some(Step::ShutDown(id)));
+            if !broker.is_stopping() {
+                steps.push(Step::ShutDown(id));
+            }
         } else if !state.halted.contains(id.index()) {
             steps.push(Step::Start(id));
         }
@@ -259,7 +267,8 @@ impl Cluster {
         if state.is_healthy() {
             return None;
         }
-        let (mut state, mut seen) = (state.clone(), Vec::new());
+        let mut state = state.clone();
+        let mut seen = Vec::new();
         state.budget = Budget::NOTHING;
         let rounds_left = loop {
             if state.is_healthy() {
@@ -347,7 +356,9 @@ impl Model for Cluster {
         match &self.script {
             Some(script) => actions.extend(script.get(state.position as usize).cloned()),
             None => self.for_each_action(state, |it| {
-                actions.extend((it.next != *state).then_some(it))
+                if it.next != *state {
+                    actions.push(it);
+                }
             }),
         }
     }

@@ -176,7 +176,8 @@ impl Handlers {
 
     /// Returns a healthy cluster whose brokers have sent no fetch yet, for records or for metadata.
     pub(crate) fn healthy_nodes(&self, replicas: usize) -> Nodes {
-        let (config, partition) = (&self.config, &self.config.partitions[PARTITION]);
+        let config = &self.config;
+        let partition = &self.config.partitions[PARTITION];
         let (mut controller, epochs) = setup::controller(config, [replicas]);
         controller.run_tasks(TimeMs::ZERO);
         controller.take_records();
@@ -186,7 +187,8 @@ impl Handlers {
         let isr = states[0].replicas();
         let settings = config.leader_settings(partition.min_insync_replicas);
         states[0].become_leader(&settings, isr, CLOCK_AT_START_MS);
-        let (mut arena, mut races) = (Arena::default(), Choices::default());
+        let mut arena = Arena::default();
+        let mut races = Choices::default();
         let brokers = partition.hosts.iter().map(|&Host { broker: id, .. }| {
             let mut replica = Replica::new(PARTITION, id.index(), config, CLOCK_AT_START_MS);
             if let Some(&state) = states.get(id.index()) {
@@ -255,10 +257,10 @@ impl Handlers {
         };
         recorder.zookeeper = self.writes_zookeeper().then(|| (*nodes.controller).clone());
         handle(&mut broker, input, &mut recorder.context(&mut arena));
-        while let Some((incarnation, timer)) = recorder.due.pop_front() {
+        while let Some((generation, timer)) = recorder.due.pop_front() {
             // A refused registration is repeated in a later step.
             if timer != BrokerTimer::Register || matches!(input, Input::Step(Step::Start(_))) {
-                broker.on_timer(incarnation, timer, &mut recorder.context(&mut arena));
+                broker.on_timer(generation, timer, &mut recorder.context(&mut arena));
             }
         }
         if self.normalises {

@@ -23,20 +23,21 @@ use super::model::{Action, Cluster};
 use super::properties::NOTHING_IS_LOST;
 use super::step::{Lane, Step, brokers_of, number};
 use super::world::{Envelope, Moment, State};
-use crate::replay::{Replay, ReplayError, timed_step};
+use crate::replay::{ReplayError, timed_step};
 
 /// The time between two steps. All times here are in milliseconds.
-const TICK: u64 = 100;
+const TICK_MS: u64 = 100;
 /// The wait and the backoff of fetches. They rarely end before a step asks for that.
-const FETCH_WAIT: u64 = 3_000;
+const FETCH_WAIT_MS: u64 = 3_000;
 /// A hold takes the first message of its kind, but a step can have several. So holds are tried
 /// with each start up to this long after their step.
-const HOLD_OFFSET_MAX: u64 = 8;
+const HOLD_OFFSET_MAX_MS: u64 = 8;
 
-impl Replay for Cluster {
-    fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
+impl Cluster {
+    /// Converts a counterexample of this model into the text of a scenario file.
+    pub(super) fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
-        for hold_offset in 0..=HOLD_OFFSET_MAX {
+        for hold_offset in 0..=HOLD_OFFSET_MAX_MS {
             let timeline = Timeline::new(self, trace, &path, hold_offset);
             if let Some(file) = timeline
                 .confirmed(self, trace)
@@ -55,10 +56,10 @@ impl Replay for Cluster {
 
 #[derive(Default)]
 struct Timeline {
-    now: u64,
+    now_ms: u64,
     /// Each fault, and the step that must still end it.
     faults: Vec<(Fault, Option<Step>)>,
-    writes: Vec<u64>,
+    write_times_ms: Vec<u64>,
     about: String,
 }
 
@@ -70,15 +71,15 @@ impl Timeline {
         hold_offset: u64,
     ) -> Self {
         let mut timeline = Timeline {
-            now: TICK,
+            now_ms: TICK_MS,
             ..Timeline::default()
         };
         let actions = path.iter().filter_map(|it| it.action.as_ref());
-        for ((before, action), told) in path.iter().zip(actions).zip(&trace.steps[1..]) {
+        for ((before, action), step) in path.iter().zip(actions).zip(&trace.steps[1..]) {
             timeline.about += &timed_step(
-                SimDuration::from_millis(timeline.now),
-                told.number,
-                &told.action,
+                SimDuration::from_millis(timeline.now_ms),
+                step.number,
+                &step.action,
             );
             for moment in model.moments(&before.state, action) {
                 if let Moment::Delayed(envelope) = moment {
@@ -87,7 +88,7 @@ impl Timeline {
             }
             timeline.take(action.step);
         }
-        timeline.now += TICK;
+        timeline.now_ms += TICK_MS;
         timeline.end(|_| true);
         timeline
     }
@@ -101,7 +102,7 @@ impl Timeline {
         let fault = Fault {
             name: format!("{}-{}", kind.name(), self.faults.len() + 1),
             kind,
-            at: Duration::from_millis(self.now),
+            at: Duration::from_millis(self.now_ms),
             broker: broker.map(|id| BrokerRef::Id(number(id).into())),
             ..Fault::default()
         };
@@ -110,7 +111,7 @@ impl Timeline {
 
     /// Ends the earlier faults that wait for such a step.
     fn end(&mut self, is_taken: impl Fn(Step) -> bool) {
-        let now = SimDuration::from_millis(self.now);
+        let now = SimDuration::from_millis(self.now_ms);
         for (fault, ended_by) in self.faults.iter_mut().filter(|it| it.0.at.0 < now) {
             match ended_by.take_if(|step| is_taken(*step)) {
                 Some(Step::Start(_)) => fault.restart_after = Some((now - fault.at.0).into()),
@@ -137,12 +138,13 @@ impl Timeline {
     fn take(&mut self, step: Step) {
         use FaultKind::*;
         self.end(|it| it == step);
-        let (node, id) = (step.node(), |broker| i32::from(number(broker)));
+        let node = step.node();
+        let id = |broker| i32::from(number(broker));
         let start = node.map(Step::Start);
         match step {
             Step::Produce(..) => {
                 self.add(MetadataRefresh, node, None);
-                self.writes.push(self.now + 1);
+                self.write_times_ms.push(self.now_ms + 1);
             }
             Step::Fence(broker) | Step::Expire(broker) => {
                 _ = self.add(SessionExpiry, Some(broker), None)
@@ -163,37 +165,39 @@ impl Timeline {
                 self.add(MinIsrChange, None, None).min_insync_replicas = Some(value.into())
             }
             Step::Timer(_, BrokerTimer::Heartbeat(_)) => _ = self.add(Heartbeat, node, None),
-            Step::Timer(..) => self.now += 2 * FETCH_WAIT,
+            Step::Timer(..) => self.now_ms += 2 * FETCH_WAIT_MS,
             Step::Deliver(_) | Step::Start(_) => {}
         }
-        self.now += TICK;
+        self.now_ms += TICK_MS;
     }
 
     /// Returns the scenario without faults. No heartbeat or timeout comes before the last step.
     fn cluster(&self, model: &Cluster) -> String {
-        let (bounds, heartbeat) = (&model.bounds, self.now + TICK);
+        let bounds = &model.bounds;
+        let heartbeat = self.now_ms + TICK_MS;
         let (session, timeout) = (3 * heartbeat, (3 * heartbeat).max(30_000));
-        let sessions = match bounds.profile.controller.has_zookeeper() {
-            true => format!(
+        let sessions = if bounds.profile.controller.has_zookeeper() {
+            format!(
                 "'zookeeper.session.timeout.ms' = {session}\n'controller.partition.time' = '0s'"
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "'broker.session.timeout.ms' = {session}\n'broker.heartbeat.interval.ms' = {heartbeat}"
-            ),
+            )
         };
         let brokers = (1..=bounds.brokers).map(|id| format!(
-            "[[broker]]\nid = {id}\n'heartbeat.phase' = '{}ms'\n'startup.time' = '1ms'\n'recovery.time' = '1ms'\n", self.now));
-        let producers = (1..).zip(&self.writes).map(|(number, at)| format!(
+            "[[broker]]\nid = {id}\n'heartbeat.phase' = '{}ms'\n'startup.time' = '1ms'\n'recovery.time' = '1ms'\n", self.now_ms));
+        let producers = (1..).zip(&self.write_times_ms).map(|(number, at)| format!(
             "[[producer]]\nname = 'app-{number}'\narrivals = {{ kind = 'recorded', times = ['{at}ms'] }}\n\
              'record.bytes' = 100\nacks = 'all'\n'enable.idempotence' = false\nretries = 0\n'linger.ms' = 0\n"));
         format!(
-            "title = 'counterexample'\nduration = '{}ms'\n'sample.every' = '{TICK}ms'\ncompare = ['{}']\n\
+            "title = 'counterexample'\nduration = '{}ms'\n'sample.every' = '{TICK_MS}ms'\ncompare = ['{}']\n\
              [settings]\n{sessions}\n'min.insync.replicas' = {}\n'unclean.leader.election.enable' = false\n\
              'replica.lag.time.max.ms' = {timeout}\n'replica.fetch.max.bytes' = 100\n\
-             'replica.fetch.wait.max.ms' = {FETCH_WAIT}\n'replica.fetch.backoff.ms' = {FETCH_WAIT}\n\
+             'replica.fetch.wait.max.ms' = {FETCH_WAIT_MS}\n'replica.fetch.backoff.ms' = {FETCH_WAIT_MS}\n\
              'metadata.time' = '0s'\n'metadata.partition.time' = '0s'\n'wake.time' = '0s'\n\
              [[topic]]\nname = 'orders'\nreplicas = {:?}\n{}",
-            self.now + 3 * timeout,
+            self.now_ms + 3 * timeout,
             bounds.profile.name(),
             bounds.min_isr,
             Vec::from_iter(1..=bounds.replicas),
@@ -229,10 +233,8 @@ impl Timeline {
             faults: self.faults.iter().map(|it| it.0.clone()).collect(),
             ..base.file().clone()
         };
-        let (is_sampled, end) = (
-            PropertyHistory::NAMES.contains(&trace.violated.name.as_str()),
-            self.now - TICK,
-        );
+        let is_sampled = PropertyHistory::NAMES.contains(&trace.violated.name.as_str());
+        let end = self.now_ms - TICK_MS;
         let expect = |that, name: &str, at| Expect {
             that,
             violates: Some(name.into()),
@@ -240,8 +242,10 @@ impl Timeline {
             ..Expect::default()
         };
         let marked = format!("{COUNTEREXAMPLE_MARK}{property} is violated");
-        file.expectations
-            .extend(is_sampled.then(|| expect(marked, property, Some(Duration::from_millis(end)))));
+        if is_sampled {
+            file.expectations
+                .push(expect(marked, property, Some(Duration::from_millis(end))));
+        }
         let scenario = base.with_file(file.clone())?;
         let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
         let options = RunOptions {
@@ -262,9 +266,10 @@ impl Timeline {
                 .iter()
                 .map(|name| expect(format!("the run violates {name}"), name, None)),
         );
-        let shown = match is_sampled {
-            true => summary.properties[0].violated_at(SimTime::from_millis(end)),
-            false => &violated,
+        let shown = if is_sampled {
+            summary.properties[0].violated_at(SimTime::from_millis(end))
+        } else {
+            &violated
         };
         Ok(shown.contains(&property).then_some(file))
     }

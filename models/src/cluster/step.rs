@@ -8,7 +8,7 @@ use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{Body, ConnectionId};
 use itertools::Itertools;
 
-use super::bounds::{BROKERS_MAX, Fault, MESSAGE_KINDS};
+use super::bounds::{BROKERS_MAX, Fault};
 
 /// The links to the controller come first, then those between brokers, then one for each record.
 pub(crate) const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;
@@ -26,18 +26,19 @@ pub(crate) enum Channel {
 
 /// One direction of a connection. Its messages arrive in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Lane {
+pub(crate) struct Lane {
     pub(crate) channel: Channel,
     pub(crate) client: BrokerId,
     pub(crate) is_request: bool,
 }
 
 impl Lane {
-    pub(crate) fn fetch(follower: BrokerId, leader: BrokerId, is_request: bool) -> Self {
+    /// Returns the lane of a follower's requests to its leader.
+    pub(crate) fn fetch(follower: BrokerId, leader: BrokerId) -> Self {
         Lane {
             channel: Channel::Fetch(leader),
             client: follower,
-            is_request,
+            is_request: true,
         }
     }
 
@@ -46,7 +47,10 @@ impl Lane {
         let broker = BrokerId((link.index() % BROKERS_MAX) as u16);
         let channel = match body {
             _ if link.index() >= BROKERS_MAX => {
-                return Lane::fetch(follower_of(link), broker, is_request);
+                return Lane {
+                    is_request,
+                    ..Lane::fetch(follower_of(link), broker)
+                };
             }
             Body::AlterPartition { .. } | Body::AlterPartitionResponse(_) => {
                 Channel::AlterPartition
@@ -80,21 +84,24 @@ impl Lane {
 
     /// Returns the sender and the receiver. `None` is the controller.
     pub(crate) fn ends(self) -> [Option<BrokerId>; 2] {
-        match self.is_request {
-            true => [Some(self.client), self.server()],
-            false => [self.server(), Some(self.client)],
+        if self.is_request {
+            [Some(self.client), self.server()]
+        } else {
+            [self.server(), Some(self.client)]
         }
     }
 
     /// Returns the kind of its messages, such as `fetch-response`.
     pub(crate) fn kind(self) -> &'static str {
-        let request = match self.channel {
-            Channel::AlterPartition => 0,
-            Channel::Metadata => 2,
-            Channel::Fetch(_) => 4,
-            Channel::Session => return "heartbeat",
-        };
-        MESSAGE_KINDS[request + usize::from(!self.is_request)]
+        match self.channel {
+            Channel::AlterPartition if self.is_request => "alter-partition",
+            Channel::AlterPartition => "alter-partition-response",
+            Channel::Metadata if self.is_request => "metadata-fetch",
+            Channel::Metadata => "metadata",
+            Channel::Fetch(_) if self.is_request => "fetch",
+            Channel::Fetch(_) => "fetch-response",
+            Channel::Session => "heartbeat",
+        }
     }
 }
 
@@ -121,7 +128,7 @@ pub(crate) fn number(broker: BrokerId) -> u16 {
     strum::IntoStaticStr,
 )]
 #[strum(serialize_all = "kebab-case")]
-pub enum Step {
+pub(crate) enum Step {
     /// A producer sends the record with this index.
     Produce(BrokerId, u8),
     /// The session of a running process expires.

@@ -72,7 +72,8 @@ pub(crate) fn message(envelope: &Envelope) -> String {
 
 /// Returns the numbers of the records in a broker's log, from 1.
 pub(crate) fn log(state: &State, id: BrokerId) -> Vec<u32> {
-    let (view, records) = (state.nodes.view(), (1..).zip(&state.ledger.records));
+    let view = state.nodes.view();
+    let records = (1..).zip(&state.ledger.records);
     let stored = records.filter(|(_, it)| view.has(id.index(), it.id));
     stored
         .sorted_by_key(|(_, it)| it.id.1)
@@ -82,7 +83,8 @@ pub(crate) fn log(state: &State, id: BrokerId) -> Vec<u32> {
 
 /// Describes a step and its consequences, separated by semicolons.
 pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
-    let (mut clauses, mut before) = (vec![cause(from, step)], from);
+    let mut clauses = vec![cause(from, step)];
+    let mut before = from;
     for moment in moments {
         match moment {
             // With every order, each message has its own step.
@@ -105,10 +107,9 @@ pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
                     {
                         verbs.push(format!("reads min.insync.replicas {value}"));
                     }
-                    clauses.extend(
-                        (!verbs.is_empty())
-                            .then(|| format!("{} {}", broker(id), verbs.join(" and "))),
-                    );
+                    if !verbs.is_empty() {
+                        clauses.push(format!("{} {}", broker(id), verbs.join(" and ")));
+                    }
                 }
                 let (old, new) = (before.nodes.partition(), state.nodes.partition());
                 clauses.extend(unclean_election(old, new));
@@ -173,7 +174,9 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
 fn broker_changes(before: &State, after: &State, id: BrokerId) -> Vec<String> {
     let [old, new] = [before, after].map(|it| it.nodes.brokers[id.index()].replica(REPLICA));
     let [old_log, new_log] = [before, after].map(|it| log(it, id));
-    let (was, is, epoch) = (old.state(), new.state(), new.leader_epoch());
+    let was = old.state();
+    let is = new.state();
+    let epoch = new.leader_epoch();
     let mut verbs = Vec::new();
     if is.is_leading() && epoch != old.leader_epoch() {
         verbs.push(format!("leads epoch {epoch}"));

@@ -7,17 +7,22 @@ use crate::parameter::Values;
 #[derive(Clone, Copy)]
 pub(crate) struct Search {
     pub name: &'static str,
-    profile: &'static str,
+    /// The options that select the profile and its defects.
+    version: &'static str,
+    /// The options that a search shares with its control.
     bounds: &'static str,
-    /// Only `--all` includes it.
-    pub is_large: bool,
 }
 
 impl Search {
+    /// Whether only `--all` includes it.
+    pub(crate) fn is_large(&self) -> bool {
+        matches!(self.name, "stale-fetch-offset-fixed" | "KAFKA-14139-fixed")
+    }
+
     /// Returns its options, followed by the user's.
     pub(crate) fn values(&self, given: &Values) -> Values {
         given
-            .after(self.profile)
+            .after(self.version)
             .after(self.bounds)
             .after("--profile kafka-4.4")
     }
@@ -26,11 +31,14 @@ impl Search {
 /// Lists searches from rows of `name: bounds, profile with the defect => profile without it;`.
 macro_rules! pairs {
     ($($name:literal: $bounds:literal, $with:literal $(=> $without:literal)?;)*) => {
-        &[$(($name, $with, $bounds), $((concat!($name, "-fixed"), $without, $bounds),)?)*]
+        &[$(
+            Search { name: $name, version: $with, bounds: $bounds },
+            $(Search { name: concat!($name, "-fixed"), version: $without, bounds: $bounds },)?
+        )*]
     };
 }
 
-const PAIRS: &[(&str, &str, &str)] = pairs! {
+pub(crate) const SEARCHES: &[Search] = pairs! {
     "removed-replica-elected": "--fencings 2 --reassignments 2", "" => "--fixed removed-replica-elected";
     "cleared-elr": "--fencings 2 --min-isr-changes 1", "" => "--fixed cleared-elr";
     "stale-min-isr": "--min-isr 1 --fencings 1 --min-isr-changes 1 --delays 2", "" => "--fixed stale-min-isr";
@@ -52,26 +60,8 @@ const PAIRS: &[(&str, &str, &str)] = pairs! {
     "no-min-isr-guard": "--fencings 2 --delays 1", "--defect no-min-isr-guard" => "";
     "KAFKA-14139": "--profile kafka-3.9-zk --brokers 3 --disk-losses 1 --fencings 1 --delays 2 \
         --late alter-partition --late fetch", "--defect KAFKA-14139" => "";
+    // All proposed fixes, under every kind of fault but a lost disk.
+    "kafka-4.4-fixed": "--brokers 3 --faults 2",
+        "--fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-fetch-offset --fixed stale-min-isr \
+         --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr";
 };
-
-/// Kafka 4.4 with all proposed fixes, under every kind of fault but a lost disk.
-const ALL_FIXED: (&str, &str, &str) = (
-    "kafka-4.4-fixed",
-    "--fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-fetch-offset --fixed stale-min-isr \
-     --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr",
-    "--brokers 3 --faults 2",
-);
-
-const LARGE: [&str; 2] = ["stale-fetch-offset-fixed", "KAFKA-14139-fixed"];
-
-pub(crate) fn searches() -> impl Iterator<Item = Search> {
-    PAIRS
-        .iter()
-        .chain([&ALL_FIXED])
-        .map(|&(name, profile, bounds)| Search {
-            name,
-            profile,
-            bounds,
-            is_large: LARGE.contains(&name),
-        })
-}

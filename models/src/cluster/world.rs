@@ -195,7 +195,7 @@ impl Run<'_> {
             Effect::Violated(property) => {
                 self.state.violated |= bit(self.guarantees, Guarantee::Common(property))
                     .or(bit(self.guarantees, Guarantee::NodeChecks))
-                    .expect("every model has the second");
+                    .expect("every model has node-checks");
             }
         }
     }
@@ -236,7 +236,13 @@ impl Run<'_> {
         });
         let closed = Shared::new(message(Body::Closed));
         for (other, _) in self.state.nodes.iter().filter(|(other, _)| *other != id) {
-            let lanes = [Lane::fetch(id, other, true), Lane::fetch(other, id, false)];
+            let lanes = [
+                Lane::fetch(id, other),
+                Lane {
+                    is_request: false,
+                    ..Lane::fetch(other, id)
+                },
+            ];
             self.urgent
                 .extend(lanes.map(|lane| Input::Message(lane, closed.clone())));
         }

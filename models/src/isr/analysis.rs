@@ -250,11 +250,13 @@ impl Analysis {
     }
 
     fn add<Q: Named>(&mut self, key: &str, expression: &Expression<Q>) -> Result<(), CheckError> {
-        let sizes =
-            (expression.quantities()).filter(|it| matches!(it.label(), ISR_SIZE | REPLICAS));
+        let sizes = expression
+            .quantities()
+            .filter(|it| matches!(it.label(), ISR_SIZE | REPLICAS));
         let compared = expression.parts().filter(|part| tests_full_isr(part));
         self.counts_members |= sizes.count() > 2 * compared.count();
-        (expression.parts())
+        expression
+            .parts()
             .try_for_each(|part| self.add_part(key, part))
             .map_err(|refusal| refusal.at(key))
     }
@@ -267,7 +269,9 @@ impl Analysis {
                 WRITABLE => return Err(Refusal::Writable),
                 name @ (LEADER | FOLLOWER) => return Err(Refusal::BrokerId(name)),
                 NAMED_FAULT => return Err(Refusal::NamedFault),
-                name => self.quantities.extend([name]),
+                name => {
+                    self.quantities.insert(name);
+                }
             },
             Expression::Binary(operator, operands) if part.unit() == Some(Unit::Condition) => {
                 let unit = operands[0].unit();
@@ -348,7 +352,9 @@ fn tests_full_isr<Q: Named>(expression: &Expression<Q>) -> bool {
         return false;
     };
     let has = |name| {
-        (operands.iter()).any(|it| matches!(it, Expression::Quantity(it) if it.label() == name))
+        operands
+            .iter()
+            .any(|it| matches!(it, Expression::Quantity(it) if it.label() == name))
     };
     expression.unit() == Some(Unit::Condition) && has(ISR_SIZE) && has(REPLICAS)
 }

@@ -1,7 +1,7 @@
-//! Finds the largest value of a measure over all runs of a setting, or proves that it has none.
+//! Finds the largest value of a counter over all runs of a setting, or proves that it has none.
 //!
 //! The update of a counter depends only on the step, and is monotone. So the largest value with which a run can reach
-//! each state is a fixed point over the graph, and runs of any length are covered. A step *observes* a measure if the
+//! each state is a fixed point over the graph, and runs of any length are covered. A step *observes* a counter if the
 //! premise of its property is true. Only observed values count.
 
 use std::collections::VecDeque;
@@ -9,18 +9,18 @@ use std::collections::VecDeque;
 use isrlab_checker::{StopReason, Verdict};
 
 use super::budget::Budget;
+use super::counter::{Counter, Update};
 use super::cycle::{Cycle, growing_cycle};
 use super::graph::Graph;
-use super::measure::{Measure, Update};
 
-/// The largest value of a measure over all runs.
+/// The largest value of a counter over all runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bound {
     /// The premise is never true.
     Never,
-    /// In ticks, as a count, or as 0 or 1 for a yes/no measure.
+    /// In ticks, as a count, or as 0 or 1 for a yes/no counter.
     Exactly(u16),
-    /// The measure grows forever in this cycle.
+    /// The counter grows forever in this cycle.
     Unbounded(Cycle),
 }
 
@@ -34,7 +34,7 @@ impl Bound {
         }
     }
 
-    /// Compares it with a [`Measure::limit`].
+    /// Compares it with a [`Counter::limit`].
     pub(super) fn verdict(&self, limit: Option<u16>) -> Verdict {
         match *self {
             Bound::Never => Verdict::NotTested,
@@ -44,25 +44,25 @@ impl Bound {
     }
 }
 
-/// Returns the largest value of a measure over all runs in the graph.
+/// Returns the largest value of a counter over all runs in the graph.
 ///
 /// # Errors
 /// The limit that stopped the analysis.
 pub fn exact_bound(
     graph: &Graph,
-    measure: Measure,
+    counter: Counter,
     budget: &Budget<'_>,
 ) -> Result<Bound, StopReason> {
     let mut effects = Vec::with_capacity(graph.edges.len());
     for (from, edge) in graph.all_edges() {
         budget.poll(effects.len())?;
         let (before, after) = (&graph.states[from], &graph.states[edge.to as usize]);
-        effects.push(measure.follow(&graph.setting, before, edge.action, &edge.effect, after));
+        effects.push(counter.update(&graph.setting, before, edge.action, &edge.effect, after));
     }
     // Most bounds are small. The search for a cycle costs more, and only runs if a counter saturates.
     let mut cap = 2 * u16::from(graph.setting.lag) + 2;
     loop {
-        match largest_value(graph, measure, &effects, cap, budget)? {
+        match largest_value(graph, counter, &effects, cap, budget)? {
             None => return Ok(Bound::Never),
             Some(value) if value < cap => return Ok(Bound::Exactly(value)),
             Some(_) => {}
@@ -75,17 +75,17 @@ pub fn exact_bound(
 }
 
 /// Returns the largest observed value of a counter that saturates at `cap`. `effects` has the result of
-/// [`Measure::follow`] for each of [`Graph::all_edges`].
+/// [`Counter::update`] for each of [`Graph::all_edges`].
 fn largest_value(
     graph: &Graph,
-    measure: Measure,
+    counter: Counter,
     effects: &[(Update, bool)],
     cap: u16,
     budget: &Budget<'_>,
 ) -> Result<Option<u16>, StopReason> {
     // Every state is reachable, so 0 is a lower bound for each.
     let mut values = vec![0; graph.states.len()];
-    values[..graph.initial].fill(measure.initial(&graph.setting));
+    values[..graph.initial].fill(counter.initial(&graph.setting));
     let mut queued = vec![true; values.len()];
     let mut queue = VecDeque::from_iter(0..values.len() as u32);
     let mut largest = None;
@@ -100,10 +100,8 @@ fn largest_value(
             .iter()
             .zip(&effects[graph.first_edge(from)..])
         {
-            let (value, to) = (
-                update.apply(values[from as usize]).min(cap),
-                edge.to as usize,
-            );
+            let value = update.apply(values[from as usize]).min(cap);
+            let to = edge.to as usize;
             largest = largest.max(observed.then_some(value));
             if value > values[to] {
                 values[to] = value;

@@ -10,8 +10,8 @@ use itertools::Itertools;
 
 use super::bound::{Bound, exact_bound};
 use super::budget::Budget;
+use super::counter::Counter;
 use super::graph::Graph;
-use super::measure::Measure;
 use super::model::IsrModel;
 use super::scenario::scenario;
 use super::selection::settings;
@@ -120,10 +120,10 @@ pub static CHECK: Check = Check {
     summarize: summary::summarize,
 };
 
-/// The result for one measure in one setting.
+/// The result for one counter in one setting.
 struct Finding {
     setting: Setting,
-    measure: Measure,
+    counter: Counter,
     verdict: Verdict,
     /// `None` if the graph analysis ended early.
     bound: Option<Bound>,
@@ -134,7 +134,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let request @ Request { values, limits, .. } = search.request;
     let mut settings = settings(values).map_err(|error| values.restore_argument(error))?;
     // With one follower this probe holds under rules that violate it with two.
-    if request.requires(Measure::NewLeader.name()) && !values.is_given("followers") {
+    if request.requires(Counter::NewLeader.name()) && !values.is_given("followers") {
         let of_rules = settings.iter().filter(|it| it.own_invariant().is_none());
         let with_two = of_rules.map(|it| Setting {
             followers: 2,
@@ -150,13 +150,13 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     };
     let names = own()
         .map(|it| &*it.name)
-        .chain(Measure::ALL.map(Measure::name));
+        .chain(Counter::ALL.map(Counter::name));
     request.validate(names.unique().collect())?;
-    let mut measures = Measure::ALL.to_vec();
+    let mut counters = Counter::ALL.to_vec();
     let has_reads = values.is_given("reads");
-    measures.retain(|&it| {
+    counters.retain(|&it| {
         let is_default = (!it.is_optional() || values.is_given("all"))
-            && !(has_reads && it == Measure::G1Strict);
+            && !(has_reads && it == Counter::G1Strict);
         is_default
             || request
                 .named_properties()
@@ -179,16 +179,16 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let mut searches = search.in_parallel(
         &order,
         |&(index, setting), limits, states| {
-            let measures = match Measure::own(setting) {
+            let counters = match Counter::own(setting) {
                 Some(own) => vec![own],
                 // This setting was only added to test safety.
                 None if setting.reads.is_some() && !has_reads => {
-                    vec![Measure::HasCommitted, Measure::G1]
+                    vec![Counter::HasCommitted, Counter::G1]
                 }
                 None => Vec::from_iter(
-                    Measure::ALL
+                    Counter::ALL
                         .into_iter()
-                        .filter(|it| measures.contains(it) && it.applies(setting)),
+                        .filter(|it| counters.contains(it) && it.applies(setting)),
                 ),
             };
             let mut limits = limits.clone();
@@ -197,7 +197,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
             }
             (
                 index,
-                analyse(setting, &measures, &Budget::new(&limits, Some(states))),
+                analyse(setting, &counters, &Budget::new(&limits, Some(states))),
             )
         },
         |(_, searched)| searched.as_ref().ok().map(|(report, _)| report),
@@ -218,12 +218,14 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         results.reports.push(report);
         findings.extend(found);
     }
-    let own = own().map(|it| (Measure::Own(0), &*it.name, &*it.text));
-    let built_in = measures
+    let own = own().map(|it| (Counter::Own(0), &*it.name, &*it.text));
+    let built_in = counters
         .iter()
         .map(|&it| (it, it.name(), it.info().statement));
-    results.sentences = (own.unique().chain(built_in))
-        .map(|(measure, name, statement)| sentence(measure, name, statement, &findings))
+    results.sentences = own
+        .unique()
+        .chain(built_in)
+        .map(|(counter, name, statement)| sentence(counter, name, statement, &findings))
         .collect();
     let built_in = settings.iter().filter(|it| it.own_rule().is_none());
     results.origins = built_in
@@ -234,43 +236,46 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     Ok(())
 }
 
-/// Returns the bound of each measure, for the follower with the largest one.
+/// Returns the bound of each counter, for the follower with the largest one.
 fn bounds(
     setting: &Setting,
-    measures: &[Measure],
+    counters: &[Counter],
     budget: &Budget<'_>,
-) -> Result<Vec<(Measure, Bound)>, StopReason> {
+) -> Result<Vec<(Counter, Bound)>, StopReason> {
     let graph = Graph::explore(setting, budget)?;
-    let bound = |measure: &Measure| {
-        let bounds = (measure.for_each_follower(setting).into_iter().rev())
-            .map(|measure| Ok((measure, exact_bound(&graph, measure, budget)?)));
+    let bound = |counter: &Counter| {
+        let bounds = counter
+            .for_each_follower(setting)
+            .into_iter()
+            .rev()
+            .map(|counter| Ok((counter, exact_bound(&graph, counter, budget)?)));
         let largest = bounds.process_results(|bounds| bounds.max_by_key(|(_, it)| it.size()));
         largest.map(|largest| largest.expect("there is a follower"))
     };
-    measures.iter().map(bound).collect()
+    counters.iter().map(bound).collect()
 }
 
 /// Finds the bounds in one setting, and confirms them.
 fn analyse(
     setting: &Setting,
-    measures: &[Measure],
+    counters: &[Counter],
     budget: &Budget<'_>,
 ) -> Result<(Report, Vec<Finding>), Mismatch> {
-    let unknown = |measure| Finding {
+    let unknown = |counter| Finding {
         setting: setting.clone(),
-        measure,
+        counter,
         verdict: Verdict::Inconclusive,
         bound: None,
         witness: None,
     };
-    let bounds = match bounds(setting, measures, budget) {
+    let bounds = match bounds(setting, counters, budget) {
         Ok(bounds) => bounds,
         Err(reason) => {
             let report = Report {
                 stopped: Some(reason),
                 ..Report::default()
             };
-            return Ok((report, measures.iter().copied().map(unknown).collect()));
+            return Ok((report, counters.iter().copied().map(unknown).collect()));
         }
     };
     let (report, witnesses) = verify(setting, &bounds, budget)?;
@@ -278,13 +283,13 @@ fn analyse(
         .into_iter()
         .zip(witnesses)
         .map(
-            |((measure, bound), witness)| match bound.verdict(measure.limit(setting)) {
-                Verdict::Holds | Verdict::NotTested if !report.is_complete() => unknown(measure),
+            |((counter, bound), witness)| match bound.verdict(counter.limit(setting)) {
+                Verdict::Holds | Verdict::NotTested if !report.is_complete() => unknown(counter),
                 verdict => Finding {
                     verdict,
                     bound: Some(bound),
                     witness,
-                    ..unknown(measure)
+                    ..unknown(counter)
                 },
             },
         );
@@ -294,14 +299,15 @@ fn analyse(
 
 impl Finding {
     fn name_and_statement(&self) -> (&str, &str) {
-        let (measure, setting) = (self.measure, &self.setting);
-        (measure.name_in(setting), measure.statement_in(setting))
+        let counter = self.counter;
+        let setting = &self.setting;
+        (counter.name_in(setting), counter.statement_in(setting))
     }
 
     /// `search` is the report of stateright, whose properties are about the exact bounds. A property that holds gets
     /// its worst case instead of a counterexample, if the request names it.
     fn property(&self, search: &Report, request: &Request) -> PropertyReport {
-        let info = self.measure.info();
+        let info = self.counter.info();
         let (name, statement) = self.name_and_statement();
         let is_named = request.properties.iter().any(|it| it == name);
         let searched = search.property(info.name);
@@ -315,7 +321,9 @@ impl Finding {
             violating_states: searched
                 .filter(|_| self.verdict == Verdict::Violated)
                 .map_or(0, |it| it.violating_states),
-            counterexample: (self.witness.as_ref())
+            counterexample: self
+                .witness
+                .as_ref()
                 .filter(|it| it.violates() || is_named)
                 .map(Witness::trace),
         }
@@ -323,10 +331,11 @@ impl Finding {
 
     /// Returns its entry of [`Results::matrix`]. Its report must be the next one in `results`.
     fn cell(&self, property: &PropertyReport, results: &Results) -> Cell {
-        let (setting, measure) = (&self.setting, self.measure);
-        let unit = match measure {
-            Measure::NoFlapping => Some(("removals", 1)),
-            _ => measure
+        let setting = &self.setting;
+        let counter = self.counter;
+        let unit = match counter {
+            Counter::NoFlapping => Some(("removals", 1)),
+            _ => counter
                 .is_duration(setting)
                 .then_some(("ms", setting.tick_ms)),
         };
@@ -353,11 +362,14 @@ impl Finding {
             }
         };
         // Where any bound would do, the Explorer tests the exact one, or one that the cycle exceeds.
-        let reached = (self.witness.as_ref()).map(|it| it.value - u16::from(it.violates()));
+        let reached = self
+            .witness
+            .as_ref()
+            .map(|it| it.value - u16::from(it.violates()));
         let model = IsrModel::new(
             setting.clone(),
-            measure,
-            measure.limit(setting).or(reached).unwrap_or(0),
+            counter,
+            counter.limit(setting).or(reached).unwrap_or(0),
         );
         let witness = self.witness.clone();
         Cell {
@@ -375,15 +387,15 @@ impl Finding {
         }
     }
 
-    /// Returns its bound in a few words; empty if the measure has no unit.
+    /// Returns its bound in a few words; empty if the counter has no unit.
     fn detail(&self) -> String {
-        match (&self.bound, self.measure) {
+        match (&self.bound, self.counter) {
             (Some(Bound::Unbounded(_)), _) => "no limit".to_owned(),
-            (Some(Bound::Exactly(0)), Measure::G1) => "always".to_owned(),
-            (Some(Bound::Exactly(0)), Measure::NoFlapping) => "never".to_owned(),
-            (Some(Bound::Exactly(1)), Measure::NoFlapping) => "once".to_owned(),
-            (Some(Bound::Exactly(count)), Measure::NoFlapping) => format!("{count} times"),
-            (Some(Bound::Exactly(ticks)), measure) if measure.is_duration(&self.setting) => {
+            (Some(Bound::Exactly(0)), Counter::G1) => "always".to_owned(),
+            (Some(Bound::Exactly(0)), Counter::NoFlapping) => "never".to_owned(),
+            (Some(Bound::Exactly(1)), Counter::NoFlapping) => "once".to_owned(),
+            (Some(Bound::Exactly(count)), Counter::NoFlapping) => format!("{count} times"),
+            (Some(Bound::Exactly(ticks)), counter) if counter.is_duration(&self.setting) => {
                 self.setting.time(*ticks)
             }
             _ => String::new(),
@@ -392,14 +404,17 @@ impl Finding {
 }
 
 /// Returns the worst result of each rule for a property. `findings` are in the order of [`Results::matrix`].
-fn sentence(measure: Measure, name: &str, statement: &str, findings: &[Finding]) -> Sentence {
-    let (info, is_own) = (measure.info(), matches!(measure, Measure::Own(..)));
+fn sentence(counter: Counter, name: &str, statement: &str, findings: &[Finding]) -> Sentence {
+    let info = counter.info();
+    let is_own = matches!(counter, Counter::Own(..));
     let result = |profile: &str| {
-        let of_rule = (findings.iter().enumerate()).filter(|(_, it)| {
+        let of_rule = findings.iter().enumerate().filter(|(_, it)| {
             it.setting.profile_name() == profile && it.name_and_statement() == (name, statement)
         });
         // Of equally bad results, the first has the simplest setting.
-        let worst = (of_rule.clone().rev())
+        let worst = of_rule
+            .clone()
+            .rev()
             .max_by_key(|(_, it)| (it.verdict, it.bound.as_ref().and_then(Bound::size)));
         let verdict = worst.map_or(Verdict::NotTested, |(_, it)| it.verdict);
         let has_two = of_rule.clone().any(|(_, it)| it.setting.followers == 2);
@@ -410,7 +425,7 @@ fn sentence(measure: Measure, name: &str, statement: &str, findings: &[Finding])
         let mut detail = worst.map_or(String::new(), |(_, it)| it.detail());
         if (verdict, with_one) == (Verdict::Violated, Some(Verdict::Holds)) {
             detail += " with 2 followers";
-        } else if (measure, verdict) == (Measure::NewLeader, Verdict::Holds) && !has_two {
+        } else if (counter, verdict) == (Counter::NewLeader, Verdict::Holds) && !has_two {
             // No built-in rule keeps it with two.
             detail += "with 1 follower";
         }

@@ -50,7 +50,7 @@ impl Abstraction {
 #[derive(Debug)]
 pub(super) struct OwnInvariant {
     pub(super) invariant: Invariant,
-    /// The largest value of the measure that satisfies it.
+    /// The largest value of the counter that satisfies it.
     pub(super) limit: u16,
 }
 
@@ -66,7 +66,8 @@ impl OwnInvariant {
 
     pub(super) fn reads(&self, is_wanted: impl Fn(StateQuantity) -> bool) -> bool {
         let expressions = self.invariant.premise.iter();
-        (expressions.chain([&self.invariant.condition]))
+        expressions
+            .chain([&self.invariant.condition])
             .flat_map(|expression| expression.quantities())
             .any(|name| matches!(name, Observed::State(quantity) if is_wanted(quantity)))
     }
@@ -122,28 +123,33 @@ impl Custom {
         invariant: Option<&Invariant>,
         values: &Values,
     ) -> Result<Custom, CheckError> {
-        let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
+        let definitions = &values.definitions;
+        let own = rule.map(|(_, own)| own);
         let profile = match own {
             Some(own) if own.rule.base() == base => own.alone(),
             Some(own) => own.on(&Profile::of_isr(base)),
             None => Profile::of_isr(base),
         };
-        let (settings, defaults) = (&definitions.settings, profile.defaults);
+        let settings = &definitions.settings;
+        let defaults = profile.defaults;
         let lag_ms = definitions
             .lag_time_ms()
             .unwrap_or(defaults.replica_lag_time_max.as_millis() as i64);
         let limits = LagLimits {
             time_max: TimeMs(lag_ms),
-            messages_max: match values.is_given("messages") {
-                true => values.number::<u32>("messages").into(),
-                false => defaults.replica_lag_max_messages,
+            messages_max: if values.is_given("messages") {
+                values.number::<u32>("messages").into()
+            } else {
+                defaults.replica_lag_max_messages
             },
         };
 
         let mut analysis = Analysis::new(limits);
         analysis.add_rule(base, own.map(|own| &*own.rule))?;
         invariant.map_or(Ok(()), |invariant| analysis.add_invariant(invariant))?;
-        let (times, records): (Vec<_>, Vec<_>) = (analysis.thresholds.iter())
+        let (times, records): (Vec<_>, Vec<_>) = analysis
+            .thresholds
+            .iter()
             .filter(|threshold| threshold.value > 0)
             .partition(|threshold| matches!(threshold.compared, Compared::Age(_)));
         let mut times = Vec::from_iter(times.iter().map(|time| (&*time.key, time.value)));
@@ -155,9 +161,10 @@ impl Custom {
         let lag = values.optional("lag");
         let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), lag)?;
         // With Kafka's default of 1, the ISR is never below the minimum.
-        let min_isr = match analysis.quantities.contains(StateQuantity::MinIsr.name()) {
-            true => 2,
-            false => defaults.min_insync_replicas,
+        let min_isr = if analysis.quantities.contains(StateQuantity::MinIsr.name()) {
+            2
+        } else {
+            defaults.min_insync_replicas
         };
         let batch = choose_batch(&records)?;
 
@@ -232,7 +239,7 @@ fn choose_tick(
     let usual = || even().filter(|&lag| lag >= 4);
     let lag = match given {
         Some(lag) => Some(lag.into()).filter(|lag| accepted.contains(lag)),
-        None => (usual().find(is_fine)).or(usual().chain(even()).next()),
+        None => usual().find(is_fine).or(usual().chain(even()).next()),
     };
     if let (None, Some((_, interval)), Some(finest)) = (given, shortest, accepted.last())
         && !separates(finest)
@@ -243,8 +250,10 @@ fn choose_tick(
         )));
     }
     lag.map(|lag| lag_ms / lag).ok_or_else(|| {
-        let times =
-            (times.iter().unique()).map(|(key, time)| format!("{} in {key}", duration(*time)));
+        let times = times
+            .iter()
+            .unique()
+            .map(|(key, time)| format!("{} in {key}", duration(*time)));
         let advice = match &accepted[..] {
             [] => "choose rounder or closer values with --set".to_owned(),
             lags => format!("accepted is --lag {}", lags.iter().join(" or ")),
@@ -268,7 +277,7 @@ fn choose_batch(records: &[&Threshold]) -> Result<i64, CheckError> {
     let mut batches = batches.map(|parts| divisor / parts).chain([1]);
     let fits = |batch: &i64| constants().all(|constant| constant / batch <= MAX_BATCHES);
     batches.find(fits).ok_or_else(|| {
-        let constants = (records.iter()).map(|it| format!("{} records in {}", it.value, it.key));
+        let constants = records.iter().map(|it| format!("{} records in {}", it.value, it.key));
         CheckError::Unrepresentable(format!(
             "{}: each must be 2 to {MAX_BATCHES} batches of the same size; choose rounder or closer values with --set",
             constants.unique().join(", ")

@@ -9,12 +9,12 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef, Reversed};
 
+use super::counter::Update;
 use super::graph::Graph;
-use super::measure::Update;
 use super::state::State;
 use super::step::Action;
 
-/// A run that can repeat a cycle any number of times. Each round increases the measure.
+/// A run that can repeat a cycle any number of times. Each round increases the counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cycle {
     /// The initial state of the run.
@@ -23,24 +23,24 @@ pub struct Cycle {
     pub(crate) prefix: Vec<Action>,
     /// The actions of one round.
     pub(crate) round: Vec<Action>,
-    /// The actions from the cycle up to the first that observes the measure.
+    /// The actions from the cycle up to the first that observes the counter.
     pub(crate) tail: Vec<Action>,
 }
 
 /// An edge of the data-flow graph.
 #[derive(Clone, Copy)]
-struct Link {
+struct FlowEdge {
     action: Action,
     /// Whether the step adds 1 to the value.
     grows: bool,
-    /// Whether the step observes the measure.
+    /// Whether the step observes the counter.
     observed: bool,
 }
 
 /// The data-flow graph. The index of a node is that of its state.
-type DataFlow = DiGraph<(), Link>;
+type DataFlow = DiGraph<(), FlowEdge>;
 
-/// Returns a reachable cycle that increases the measure, if there is one.
+/// Returns a reachable cycle that increases the counter, if there is one.
 ///
 /// `effects` has the update, and whether the premise is true, for each of [`Graph::all_edges`].
 pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option<Cycle> {
@@ -55,7 +55,7 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
         |from: NodeIndex, to: NodeIndex| component[from.index()] == component[to.index()];
     let growing = |node| {
         flow.edges(node)
-            .find(|link| link.weight().grows && same_component(node, link.target()))
+            .find(|edge| edge.weight().grows && same_component(node, edge.target()))
     };
     let growing: Vec<_> = flow.node_indices().filter_map(growing).collect();
     if growing.is_empty() {
@@ -65,14 +65,14 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
     let mut reaches_observation = Dfs::empty(&flow);
     reaches_observation.stack = flow
         .edge_references()
-        .filter(|link| link.weight().observed)
-        .map(|link| link.source())
+        .filter(|edge| edge.weight().observed)
+        .map(|edge| edge.source())
         .collect();
     while reaches_observation.next(Reversed(&flow)).is_some() {}
-    let growing = growing.into_iter().find(|link| {
+    let growing = growing.into_iter().find(|edge| {
         reaches_observation
             .discovered
-            .contains(link.source().index())
+            .contains(edge.source().index())
     })?;
     let node = growing.source();
     let (start, prefix) = graph.path_to(node.index() as u32);
@@ -87,7 +87,7 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
         &flow,
         node,
         |_, _| true,
-        |_, arrived| arrived.is_some_and(|link| link.observed),
+        |_, arrived| arrived.is_some_and(|edge| edge.observed),
     )?;
     Some(Cycle {
         start,
@@ -105,12 +105,12 @@ fn data_flow(graph: &Graph, effects: &[(Update, bool)]) -> DataFlow {
     // petgraph returns a node's edges in reverse, so paths prefer ticks to fetches and appends.
     for ((from, edge), &(update, observed)) in graph.all_edges().zip(effects) {
         if matches!(update, Update::Keep | Update::Increment) {
-            let link = Link {
+            let weight = FlowEdge {
                 action: edge.action,
                 grows: update == Update::Increment,
                 observed,
             };
-            flow.add_edge(NodeIndex::new(from), edge.to.into(), link);
+            flow.add_edge(NodeIndex::new(from), edge.to.into(), weight);
         }
     }
     flow
@@ -122,7 +122,7 @@ fn shortest_path(
     flow: &DataFlow,
     from: NodeIndex,
     keep: impl Fn(NodeIndex, NodeIndex) -> bool,
-    done: impl Fn(NodeIndex, Option<&Link>) -> bool,
+    done: impl Fn(NodeIndex, Option<&FlowEdge>) -> bool,
 ) -> Option<Vec<Action>> {
     if done(from, None) {
         return Some(Vec::new());
@@ -130,10 +130,10 @@ fn shortest_path(
     let mut parents = HashMap::new();
     let mut queue = VecDeque::from([from]);
     while let Some(at) = queue.pop_front() {
-        for link in flow.edges(at).filter(|link| keep(at, link.target())) {
-            let to = link.target();
-            if done(to, Some(link.weight())) {
-                let back = std::iter::successors(Some((at, link.weight().action)), |(at, _)| {
+        for edge in flow.edges(at).filter(|edge| keep(at, edge.target())) {
+            let to = edge.target();
+            if done(to, Some(edge.weight())) {
+                let back = std::iter::successors(Some((at, edge.weight().action)), |(at, _)| {
                     parents.get(at).copied()
                 });
                 let mut actions: Vec<Action> = back.map(|(_, action)| action).collect();
@@ -141,7 +141,7 @@ fn shortest_path(
                 return Some(actions);
             }
             if to != from && !parents.contains_key(&to) {
-                parents.insert(to, (at, link.weight().action));
+                parents.insert(to, (at, edge.weight().action));
                 queue.push_back(to);
             }
         }

@@ -1,6 +1,6 @@
 //! The reachable states of a setting as an explicit graph.
 //!
-//! A proof that a measure is unbounded needs a cycle. A checker that evaluates one state at a time
+//! A proof that a counter is unbounded needs a cycle. A checker that evaluates one state at a time
 //! cannot find one.
 
 use ahash::AHashMap;
@@ -50,7 +50,7 @@ impl Graph {
             edges: Vec::new(),
             parents: Vec::new(),
         };
-        for state in initial_states_within(setting, budget)? {
+        for state in initial_states_within(setting, Some(budget))? {
             budget.poll(graph.states.len())?;
             index_of.insert(state, graph.states.len() as u32);
             graph.parents.push((u32::MAX, Action::Tick));

@@ -3,7 +3,7 @@
 //! 1. A [`Setting`] describes one leader with its followers. Its [`State`] is finite. Each [`step`](step()) expands it
 //!    into the protocol's own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader), and compresses it again.
 //! 2. A [`Graph`] holds all reachable states.
-//! 3. A [`Measure`] is the counter of a property along a run. [`exact_bound`] finds its largest value in the graph, or a cycle that
+//! 3. A [`Counter`] tracks a property along a run. [`exact_bound`] finds its largest value in the graph, or a cycle that
 //!    makes it grow forever.
 //! 4. [`verify`](verify()) confirms these bounds with a search by stateright.
 //! 5. A [`Witness`] of a bound becomes a story, or a [`Schedule`] and then a [`scenario`](scenario()).
@@ -20,10 +20,10 @@ mod analysis;
 mod bound;
 mod budget;
 mod check;
+mod counter;
 mod custom;
 mod cycle;
 mod graph;
-mod measure;
 mod model;
 mod monitor;
 mod scenario;
@@ -39,9 +39,9 @@ mod witness;
 pub use bound::{Bound, exact_bound};
 pub use budget::Budget;
 pub use check::CHECK;
+pub use counter::Counter;
 pub use custom::Custom;
 pub use graph::Graph;
-pub use measure::Measure;
 pub use scenario::{profile_of, scenario};
 pub use schedule::{Schedule, Snapshot, TimedEvent};
 pub use selection::settings;

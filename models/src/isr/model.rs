@@ -1,4 +1,4 @@
-//! The stateright model that checks limits on [`Measure`]s for one [`Setting`].
+//! The stateright model that checks limits on [`Counter`]s for one [`Setting`].
 //!
 //! A liveness question, such as how long a follower can stay outside the ISR, becomes an `always`
 //! property about a counter in the state. stateright's `eventually` only checks acyclic paths, and
@@ -8,7 +8,7 @@ use isrlab_checker::trace::{Value, Variable};
 use isrlab_checker::{Describe, Indexed, PropertyInfo, indexed_properties};
 use stateright::{Model, Property};
 
-use super::measure::{Measure, Update};
+use super::counter::{Counter, Update};
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, for_each_action, initial_states, step};
@@ -24,8 +24,8 @@ pub(crate) struct IsrModel {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limit {
-    pub measure: Measure,
-    /// The largest value for which the measure's property holds in this model.
+    pub counter: Counter,
+    /// The largest value for which the counter's property holds in this model.
     pub max: u16,
     /// The largest value for which [`IsrModel::EXACT`] holds; at least `max`.
     pub exact: Option<u16>,
@@ -36,7 +36,7 @@ pub(super) struct Limit {
 pub(crate) struct MonitoredState {
     pub(super) state: State,
     /// A counter stops growing when it is above its limits.
-    counters: [u16; Measure::ALL.len()],
+    values: [u16; Counter::ALL.len()],
     /// For each counter, a bit that says whether the step into this state met the premise.
     observed: u16,
 }
@@ -44,7 +44,7 @@ pub(crate) struct MonitoredState {
 impl MonitoredState {
     /// Returns the counter at `index`, if the premise of its property is true.
     fn value(&self, index: usize) -> Option<u16> {
-        (self.observed >> index & 1 == 1).then(|| self.counters[index])
+        (self.observed >> index & 1 == 1).then(|| self.values[index])
     }
 }
 
@@ -52,16 +52,16 @@ impl IsrModel {
     /// The last property of a model that confirms exact bounds.
     pub(super) const EXACT: PropertyInfo = PropertyInfo::guarantee(
         "within the exact bounds",
-        "no measure exceeds its exact bound",
+        "no counter exceeds its exact bound",
         "a state exists",
     );
 
-    /// Returns a model with one property: the measure is at most `max`.
-    pub(crate) fn new(setting: Setting, measure: Measure, max: u16) -> Self {
+    /// Returns a model with one property: the counter is at most `max`.
+    pub(crate) fn new(setting: Setting, counter: Counter, max: u16) -> Self {
         IsrModel {
             setting,
             limits: vec![Limit {
-                measure,
+                counter,
                 max,
                 exact: None,
             }],
@@ -92,7 +92,7 @@ impl Describe for IsrModel {
             .then_some(Self::EXACT);
         self.limits
             .iter()
-            .map(|it| it.measure.info())
+            .map(|it| it.counter.info())
             .chain(exact)
             .collect()
     }
@@ -112,7 +112,8 @@ impl Describe for IsrModel {
     }
 
     fn variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
-        let (setting, state) = (&self.setting, &monitored.state);
+        let setting = &self.setting;
+        let state = &monitored.state;
         let members = (1..=3u8).filter(|broker| state.isr >> (broker - 1) & 1 == 1);
         let until_check = if state.check_due {
             0
@@ -154,27 +155,27 @@ impl Describe for IsrModel {
                 ("timer", follower.timer_age, kept.timer_cap),
             ];
             let ages = ages.into_iter().filter(|&(.., cap)| cap > 0);
-            let values = (offsets
+            let values = offsets
                 .into_iter()
-                .map(|(name, distance)| (name, self.format_below_leo(distance))))
-            .chain(ages.map(|(name, age, cap)| (name, self.format_age(age, cap))))
-            .chain([("keeps up", follower.diligent.to_string())]);
+                .map(|(name, distance)| (name, self.format_below_leo(distance)))
+                .chain(ages.map(|(name, age, cap)| (name, self.format_age(age, cap))))
+                .chain([("keeps up", follower.diligent.to_string())]);
             variables.extend(
                 values
                     .map(|(name, value)| Variable::new(format!("broker {broker}: {name}"), value)),
             );
         }
-        for (&Limit { measure, max, .. }, counter) in self.limits.iter().zip(monitored.counters) {
-            let [counter, max] = [counter, max].map(|it| {
-                if measure.is_duration(setting) {
+        for (&Limit { counter, max, .. }, value) in self.limits.iter().zip(monitored.values) {
+            let [value, max] = [value, max].map(|it| {
+                if counter.is_duration(setting) {
                     setting.time(it)
                 } else {
                     it.to_string()
                 }
             });
             variables.push(Variable::new(
-                format!("{}, with a limit of {max}", measure.name_in(setting)),
-                counter,
+                format!("{}, with a limit of {max}", counter.name_in(setting)),
+                value,
             ));
         }
         variables
@@ -189,7 +190,10 @@ impl Indexed for IsrModel {
             Some(limit) => state.value(property) <= Some(limit.max),
             None => {
                 is_premise
-                    || (self.limits.iter().enumerate())
+                    || self
+                        .limits
+                        .iter()
+                        .enumerate()
                         .all(|(index, it)| state.value(index) <= it.exact)
             }
         }
@@ -201,15 +205,15 @@ impl Model for IsrModel {
     type Action = Action;
 
     fn init_states(&self) -> Vec<MonitoredState> {
-        let mut counters = [0; Measure::ALL.len()];
-        for (counter, limit) in counters.iter_mut().zip(&self.limits) {
-            *counter = limit.measure.initial(&self.setting);
+        let mut values = [0; Counter::ALL.len()];
+        for (value, limit) in values.iter_mut().zip(&self.limits) {
+            *value = limit.counter.initial(&self.setting);
         }
         let states = initial_states(&self.setting).into_iter();
         states
             .map(|state| MonitoredState {
                 state,
-                counters,
+                values,
                 observed: 0,
             })
             .collect()
@@ -226,11 +230,13 @@ impl Model for IsrModel {
             observed: 0,
             ..*from
         };
-        for (index, (limit, counter)) in self.limits.iter().zip(&mut next.counters).enumerate() {
+        for (index, (limit, value)) in self.limits.iter().zip(&mut next.values).enumerate() {
             let (update, observed) =
-                (limit.measure).follow(&self.setting, &from.state, action, &effect, &state);
-            if update != Update::Increment || *counter <= limit.exact.unwrap_or(limit.max) {
-                *counter = update.apply(*counter);
+                limit
+                    .counter
+                    .update(&self.setting, &from.state, action, &effect, &state);
+            if update != Update::Increment || *value <= limit.exact.unwrap_or(limit.max) {
+                *value = update.apply(*value);
             }
             next.observed |= u16::from(observed) << index;
         }

@@ -48,7 +48,9 @@ fn status(
     delay_ms: i64,
 ) -> Status {
     let expanded = expand(setting, state);
-    let view = (expanded.leader).view(leader, index + 1, expanded.now + TimeMs(delay_ms));
+    let view = expanded
+        .leader
+        .view(leader, index + 1, expanded.now + TimeMs(delay_ms));
     let followers = &state.followers[..setting.followers.into()];
     let value_of = |name| {
         let Observed::State(quantity) = name else {

@@ -12,7 +12,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
 
-use super::schedule::{CHECK_AT, EVENT_SPACING, Schedule, Snapshot, TimedEvent};
+use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot, TimedEvent};
 use super::setting::{Setting, Start};
 use super::state::UNKNOWN;
 use super::step::Action;
@@ -24,19 +24,21 @@ use crate::replay::{ReplayError, timed_step};
 /// # Errors
 /// If no profile of the simulator has both the ISR profile and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
-    let (setting, schedule) = (&witness.setting, witness.schedule());
+    let setting = &witness.setting;
+    let schedule = witness.schedule();
     let profile =
         profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
     let delay = |value| Some(SimDuration::from_micros(value).into());
-    let (leader, tick) = (setting.leader(), ticks(setting, 1u8));
+    let leader = setting.leader();
+    let tick = ticks_to_micros(setting, 1u8);
     let (sample_every, end) = match setting.tick_ms {
         1 => (
-            EVENT_SPACING,
-            schedule.events.last().map_or(0, |it| it.micros) + EVENT_SPACING,
+            EVENT_SPACING_MICROS,
+            schedule.events.last().map_or(0, |it| it.micros) + EVENT_SPACING_MICROS,
         ),
         _ => (
             tick / 2,
-            ticks(setting, schedule.states[witness.actions.len()].tick) + tick / 2,
+            ticks_to_micros(setting, schedule.states[witness.actions.len()].tick) + tick / 2,
         ),
     };
     // An expectation needs a sample, and sees only the last event before it.
@@ -53,9 +55,10 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let mut states = Vec::from_iter(states);
     let trace = witness.trace();
     let (name, statement) = (trace.violated.name, trace.violated.statement);
-    let (title, outcome) = match witness.violates() {
-        true => ("A counterexample to", "is violated"),
-        false => ("The worst case of", "reaches its bound"),
+    let (title, outcome) = if witness.violates() {
+        ("A counterexample to", "is violated")
+    } else {
+        ("The worst case of", "reaches its bound")
     };
     if let Some(last) = states.last_mut() {
         last.that += &format!("; {COUNTEREXAMPLE_MARK}{name} {outcome}");
@@ -89,7 +92,7 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
                 )
                 .with(
                     "isr.check.period",
-                    <Duration>::from_millis(ticks(setting, setting.period) / 1_000),
+                    <Duration>::from_millis(ticks_to_micros(setting, setting.period) / 1_000),
                 )
                 .with("replica.fetch.wait.max.ms", "0s")
                 .with("replica.fetch.min.bytes", 0)
@@ -148,7 +151,9 @@ fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile
     let Some(custom) = &witness.setting.custom else {
         return;
     };
-    let violated = (witness.measure.invariant(&witness.setting))
+    let violated = witness
+        .counter
+        .invariant(&witness.setting)
         .filter(|own| witness.violates() && !own.reads(|it| it == StateQuantity::Faults));
     let is_violated = |name: &str| violated.is_some_and(|own| own.invariant.name == name);
     file.invariants.clone_from(&custom.invariant_tables);
@@ -190,8 +195,7 @@ fn micros<T: From<SimDuration>>(value: u64) -> T {
     SimDuration::from_micros(value).into()
 }
 
-/// Converts ticks into microseconds.
-fn ticks(setting: &Setting, count: impl Into<u64>) -> u64 {
+fn ticks_to_micros(setting: &Setting, count: impl Into<u64>) -> u64 {
     1_000 * setting.tick_ms.unsigned_abs() * count.into()
 }
 
@@ -210,7 +214,8 @@ fn log_ends(leader: Offset, followers: &[Offset]) -> Option<Vec<Offset>> {
 /// Returns the leader, then the followers.
 fn brokers(schedule: &Schedule) -> Vec<Broker> {
     let (setting, period) = (&schedule.setting, schedule.setting.period);
-    let first_check = ticks(setting, (period - schedule.start.phase) % period) + CHECK_AT;
+    let first_check =
+        ticks_to_micros(setting, (period - schedule.start.phase) % period) + CHECK_AT_MICROS;
     let leader = Broker {
         id: 1,
         isr_check_first: Some(micros(first_check)),
@@ -251,7 +256,7 @@ fn topic(schedule: &Schedule) -> Topic {
     } = schedule.states[0];
     let ages = followers
         .iter()
-        .map(|follower| micros(ticks(&schedule.setting, follower.caught_up_age)));
+        .map(|follower| micros(ticks_to_micros(&schedule.setting, follower.caught_up_age)));
     let fetched_at = followers.iter().map(|follower| {
         if follower.leader_leo_at_fetch == UNKNOWN {
             -1
@@ -307,7 +312,9 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
         (PartitionChange::IsrExpand, [false, true]),
     ];
     let events = Vec::from_iter(changes.into_iter().filter_map(|(change, membership)| {
-        let steps = (schedule.events.iter())
+        let steps = schedule
+            .events
+            .iter()
             .filter(|it| [it.before.isr, it.after.isr].map(|isr| isr.contains(slot)) == membership);
         let times = Vec::from_iter(steps.map(|it| micros(it.micros)));
         (!times.is_empty()).then_some(ExpectedEvents {
@@ -334,10 +341,8 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
     let leader = (&after.log_end_offset, &after.log_end_offset);
     let followers = after.actual_leo.iter().zip(&after.known_leo);
     for (slot, (actual, known)) in [leader].into_iter().chain(followers).enumerate() {
-        let (id, not) = (
-            broker_id(slot),
-            if after.isr.contains(slot) { "" } else { "!" },
-        );
+        let id = broker_id(slot);
+        let not = if after.isr.contains(slot) { "" } else { "!" };
         let offset = match known {
             ..0 => format!("!has_offset({id})"),
             _ => format!("offset({id}) == {known}"),

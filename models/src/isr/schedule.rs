@@ -12,7 +12,7 @@ use super::step::{Action, advance};
 /// An action other than a tick, with its time in the simulator and the states around it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimedEvent {
-    /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT`
+    /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT_MICROS`
     /// there, so that checks are whole periods apart.
     pub micros: u64,
     /// Never [`Action::Tick`].
@@ -23,11 +23,11 @@ pub struct TimedEvent {
 }
 
 /// The time of an ISR check within its tick, in microseconds.
-pub(crate) const CHECK_AT: u64 = 500;
+pub(crate) const CHECK_AT_MICROS: u64 = 500;
 
 /// The time between two events of a tick, in microseconds. At most three come before or after an ISR
 /// check.
-pub(crate) const EVENT_SPACING: u64 = 100;
+pub(crate) const EVENT_SPACING_MICROS: u64 = 100;
 
 /// A state with offsets from the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,14 +102,15 @@ impl Schedule {
             base_offset -= setting.records(setting.abstraction().far());
         }
         let mut states = vec![Snapshot::of(setting, &expanded, base_offset)];
-        let (mut events, mut within_tick) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut within_tick = 0;
         for (index, &action) in actions.iter().enumerate() {
             expanded = advance(setting, &expanded, action);
             let after = Snapshot::of(setting, &expanded, base_offset);
             within_tick = match action {
                 Action::Tick => 0,
-                Action::Check => CHECK_AT,
-                _ => within_tick + EVENT_SPACING,
+                Action::Check => CHECK_AT_MICROS,
+                _ => within_tick + EVENT_SPACING_MICROS,
             };
             if action != Action::Tick {
                 let micros =

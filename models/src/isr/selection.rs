@@ -7,8 +7,8 @@ use isrlab_sim::protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Propos
 use isrlab_sim::protocol::{NewLeaderReset, Profile};
 use itertools::{Itertools, iproduct};
 
+use super::counter::Counter;
 use super::custom::{Custom, MAX_TICKS};
-use super::measure::Measure;
 use super::setting::{Behaviour, LimitedReads, Setting, Start};
 use crate::check::ALL;
 use crate::error::CheckError;
@@ -38,7 +38,8 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
 ///
 /// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
 fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, CheckError> {
-    let (definitions, names) = (&values.definitions, values.names("profile"));
+    let definitions = &values.definitions;
+    let names = values.names("profile");
     let mut built_in = if !names.is_empty() || values.is_given("all") {
         values.chosen("profile", &IsrProfile::ALL, IsrProfile::name)
     } else if definitions.invariants.is_empty() {
@@ -74,12 +75,13 @@ fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, CheckEr
 
 /// Returns the defaults of each profile to check, followed by those for its invariants.
 fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
-    let (definitions, mut defaults) = (&values.definitions, Vec::new());
+    let definitions = &values.definitions;
+    let mut defaults = Vec::new();
     for (isr_profile, rule) in profiles(values)? {
         let rule = rule.map(|index| &definitions.rules[index]);
         let shared = definitions.invariants.iter().map(|it| &it.1);
         let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
-        let mut names = [&Measure::ALL.map(Measure::name)[..], &[ALL]].concat();
+        let mut names = [&Counter::ALL.map(Counter::name)[..], &[ALL]].concat();
         for invariant in [None].into_iter().chain(invariants.map(Some)) {
             if rule.is_none() && invariant.is_none() {
                 defaults.push(built_in(isr_profile, values)?);
@@ -170,10 +172,11 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
         None if base.custom.is_none() && reads.is_some() => 1..=1,
         None => 1..=base.custom.as_deref().map_or(2, |custom| custom.followers),
     };
-    let behaviours = match values.is_given("behaviour") {
-        true => values.chosen("behaviour", &Behaviour::ALL, Behaviour::name),
+    let behaviours = if values.is_given("behaviour") {
+        values.chosen("behaviour", &Behaviour::ALL, Behaviour::name)
+    } else {
         // A returning follower can do everything that one with `Behaviour::Any` can.
-        false => vec![Behaviour::Diligent, Behaviour::Returning],
+        vec![Behaviour::Diligent, Behaviour::Returning]
     };
     let starts = values.chosen("start", &Start::ALL, Start::name);
     let counts_faults = base

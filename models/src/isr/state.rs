@@ -31,7 +31,7 @@ pub const UNKNOWN: u8 = u8::MAX;
 pub(super) const NOW: i64 = 1_000;
 
 /// The log end offset of an expanded leader, in batches.
-const LEO: Offset = 1_000;
+pub(super) const LEO: Offset = 1_000;
 
 /// The state of one follower. Offsets are distances below the leader's log end offset, and ages are
 /// in ticks.
@@ -142,7 +142,8 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
 
 /// Compresses an expanded leader. Fetch ages, diligence, phase and flags come from `rest`.
 pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
-    let (leader, kept) = (&expanded.leader, setting.abstraction());
+    let leader = &expanded.leader;
+    let kept = setting.abstraction();
     let followers = usize::from(setting.followers);
     let uses_last_fetch = setting.own_rule().is_some()
         || matches!(
@@ -200,7 +201,9 @@ fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
     let is_below = |offset: Offset| offset < leader.epoch_start_offset();
     let slots = || 1..=usize::from(setting.followers);
     let fetches_below = slots().any(|slot| is_below(expanded.actual_leo[slot - 1]));
-    if (setting.custom.as_deref())
+    if setting
+        .custom
+        .as_deref()
         .is_some_and(|custom| custom.reads(RuleQuantity::EpochStart.name()))
     {
         let mut tracked = slots().map(|slot| leader.follower(slot));
@@ -228,11 +231,13 @@ fn shorten(
     let mut sorted: [i64; 8] = std::array::from_fn(|index| offsets[index] << 3 | index as i64);
     sorted.sort_unstable();
     let mut shortened = [UNKNOWN; 8];
-    let (mut previous, mut short) = (0, 0);
+    let mut previous = 0;
+    let mut short = 0;
     for entry in sorted.into_iter().rev().take_while(|&entry| entry >= 0) {
         let distance = (leo - (entry >> 3)) / batch;
         let after_gap = short + (distance - previous).min(gaps_up_to + 1);
-        (previous, short) = (distance, after_gap.max(distance.min(exact_up_to + 1)));
+        previous = distance;
+        short = after_gap.max(distance.min(exact_up_to + 1));
         assert!(short < UNKNOWN.into(), "a distance of {short} does not fit");
         shortened[entry as usize & 7] = short as u8;
     }

@@ -7,11 +7,11 @@ use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::IsrProfile::{self, *};
 use itertools::Itertools;
 
-use super::measure::Measure;
+use super::counter::Counter;
 use super::setting::{Setting, Start};
 use crate::check::Results;
-use crate::check::summary::{enforced, listed, passing, profiles_with};
-use crate::parameter::counted;
+use crate::check::summary::{enforced, passing, profiles_with};
+use crate::text::{counted, listed};
 
 /// Returns the Kafka versions with a rule, short enough for the title of a column.
 pub(super) fn origin(isr_profile: IsrProfile) -> &'static str {
@@ -26,18 +26,18 @@ pub(super) fn origin(isr_profile: IsrProfile) -> &'static str {
 }
 
 pub(super) fn summarize(results: &mut Results) {
-    let rules = |measure: Measure, verdict| {
+    let rules = |counter: Counter, verdict| {
         let sentence = results
             .sentences
             .iter()
-            .find(|it| it.property == measure.name());
+            .find(|it| it.property == counter.name());
         sentence.map_or(Vec::new(), |it| it.profiles_with(verdict))
     };
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
     if results.survey
-        && rules(Measure::StaysInIsr, Verdict::Violated).contains(&Pre4485.name())
-        && rules(Measure::StaysInIsr, Verdict::Holds).contains(&Post4485.name())
+        && rules(Counter::StaysInIsr, Verdict::Violated).contains(&Pre4485.name())
+        && rules(Counter::StaysInIsr, Verdict::Holds).contains(&Post4485.name())
     {
         lines.push("The fix works: pre-4485 removes a follower that keeps up, and post-4485, as merged, does not.".to_owned());
         violating.retain(|rule| *rule != Pre4485.name());
@@ -47,8 +47,8 @@ pub(super) fn summarize(results: &mut Results) {
         lines.extend(passing(results));
     } else if results.reports.iter().all(|it| it.is_complete()) {
         let [g1, g2, at_removal] =
-            [Measure::G1, Measure::G2, Measure::G2AtRemoval].map(|measure| {
-                match rules(measure, Verdict::Holds) {
+            [Counter::G1, Counter::G2, Counter::G2AtRemoval].map(|counter| {
+                match rules(counter, Verdict::Holds) {
                     holding if holding.is_empty() => "none".to_owned(),
                     holding if holding.len() == results.origins.len() => "each profile".to_owned(),
                     holding => listed(&holding, "and"),
@@ -64,16 +64,16 @@ fn failures(results: &Results, rule: &str) -> String {
     let violated =
         enforced(results).filter(|it| it.profiles_with(Verdict::Violated).contains(&rule));
     let phrases = violated.map(|sentence| {
-        match Measure::ALL
+        match Counter::ALL
             .iter()
             .find(|it| it.name() == sentence.property)
         {
-            Some(Measure::StaysInIsr) => "remove a follower that keeps up".to_owned(),
-            Some(Measure::LeavesIsr) => "keep a stopped follower in the ISR forever".to_owned(),
-            Some(Measure::RejoinsIsr) => {
+            Some(Counter::StaysInIsr) => "remove a follower that keeps up".to_owned(),
+            Some(Counter::LeavesIsr) => "keep a stopped follower in the ISR forever".to_owned(),
+            Some(Counter::RejoinsIsr) => {
                 "keep a recovered follower out of the ISR forever".to_owned()
             }
-            Some(Measure::NoFlapping) => "flap without end".to_owned(),
+            Some(Counter::NoFlapping) => "flap without end".to_owned(),
             _ => format!("violate {}", sentence.property),
         }
     });
@@ -144,9 +144,10 @@ pub(super) fn scope(settings: &[Setting]) -> Vec<String> {
             .filter(|it| it.1.contains(sentence))
             .map(|it| &*it.0)
             .collect_vec();
-        match about.len() == subjects.len() {
-            true => sentence.clone(),
-            false => format!("For {}: {sentence}", listed(&about, "and")),
+        if about.len() == subjects.len() {
+            sentence.clone()
+        } else {
+            format!("For {}: {sentence}", listed(&about, "and"))
         }
     }))
 }
@@ -154,10 +155,7 @@ pub(super) fn scope(settings: &[Setting]) -> Vec<String> {
 /// Describes the settings of one rule or invariant.
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
     let setting = settings[0];
-    let records = |batches: u8| match setting.records(batches) {
-        0 => "0 records".to_owned(),
-        count => counted(&[(u32::try_from(count).unwrap_or(u32::MAX), "record")]),
-    };
+    let records = |batches: u8| counted(setting.records(batches), "record");
     let reads = setting.reads.map_or("to the log end".to_owned(), |it| {
         format!("up to {}", records(it.records))
     });

@@ -6,8 +6,8 @@ use itertools::Itertools;
 
 use super::bound::Bound;
 use super::budget::Budget;
+use super::counter::Counter;
 use super::cycle::Cycle;
-use super::measure::Measure;
 use super::model::{IsrModel, Limit};
 use super::setting::Setting;
 use super::step::{Action, is_enabled, step};
@@ -19,31 +19,31 @@ pub enum Mismatch {
     /// Some bound is too low.
     #[error("stateright found a run that exceeds a bound")]
     Exceeded,
-    /// No run reaches the bound of this measure, or the searches disagree about its premise.
+    /// No run reaches the bound of this counter, or the searches disagree about its premise.
     #[error("stateright does not confirm the bound of {0}")]
-    NotConfirmed(Measure),
-    /// Repeating its cycle does not increase this measure.
+    NotConfirmed(Counter),
+    /// Repeating its cycle does not increase this counter.
     #[error("{0} does not grow in its cycle")]
-    NoGrowth(Measure),
+    NoGrowth(Counter),
 }
 
-/// Confirms the bounds of distinct measures. Returns the report of the search, and for each bound above 0 a run that
+/// Confirms the bounds of distinct counters. Returns the report of the search, and for each bound above 0 a run that
 /// reaches it. If a limit stopped the search, finite bounds are not confirmed and may have no run.
 ///
 /// # Errors
 /// If a bound is wrong.
 pub fn verify(
     setting: &Setting,
-    bounds: &[(Measure, Bound)],
+    bounds: &[(Counter, Bound)],
     budget: &Budget<'_>,
 ) -> Result<(Report, Vec<Option<Witness>>), Mismatch> {
     let finite = bounds
         .iter()
         .filter(|(_, bound)| !matches!(bound, Bound::Unbounded(_)));
-    let limits = finite.map(|&(measure, ref bound)| {
+    let limits = finite.map(|&(counter, ref bound)| {
         let exact = bound.size().unwrap_or(0);
         Limit {
-            measure,
+            counter,
             max: exact.saturating_sub(1),
             exact: Some(exact),
         }
@@ -59,12 +59,12 @@ pub fn verify(
     {
         return Err(Mismatch::Exceeded);
     }
-    let confirm = |&(measure, ref bound): &(Measure, Bound)| {
+    let confirm = |&(counter, ref bound): &(Counter, Bound)| {
         let (value, expected) = match *bound {
             Bound::Unbounded(ref cycle) => {
-                return unroll(setting, measure, cycle)
+                return unroll(setting, counter, cycle)
                     .map(Some)
-                    .ok_or(Mismatch::NoGrowth(measure));
+                    .ok_or(Mismatch::NoGrowth(counter));
             }
             Bound::Never => (0, Verdict::NotTested),
             Bound::Exactly(0) => (0, Verdict::Holds),
@@ -74,15 +74,15 @@ pub fn verify(
             verdict,
             counterexample,
             ..
-        } = report.property(measure.name()).expect("the model has it");
+        } = report.property(counter.name()).expect("the model has it");
         if ![expected, Verdict::Inconclusive].contains(verdict) {
-            return Err(Mismatch::NotConfirmed(measure));
+            return Err(Mismatch::NotConfirmed(counter));
         }
         Ok(counterexample.as_ref().map(|trace| {
             let path = retrace(&model, trace).expect("a trace follows its own model");
             Witness {
                 setting: setting.clone(),
-                measure,
+                counter,
                 value,
                 start: path[0].state.state,
                 actions: path.iter().filter_map(|step| step.action).collect(),
@@ -94,26 +94,28 @@ pub fn verify(
     Ok((report, witnesses))
 }
 
-/// Repeats a cycle at least three times, and until the measure is above its limit. Returns `None` unless each round
+/// Repeats a cycle at least three times, and until the counter is above its limit. Returns `None` unless each round
 /// returns to its state with a larger value.
-fn unroll(setting: &Setting, measure: Measure, cycle: &Cycle) -> Option<Witness> {
+fn unroll(setting: &Setting, counter: Counter, cycle: &Cycle) -> Option<Witness> {
     let take = |from, actions: &[Action]| {
         actions.iter().try_fold(from, |(state, value, _), &action| {
             let (effect, next) =
                 is_enabled(setting, &state, action).then(|| step(setting, &state, action))?;
-            let (update, observed) = measure.follow(setting, &state, action, &effect, &next);
+            let (update, observed) = counter.update(setting, &state, action, &effect, &next);
             Some((next, update.apply(value), observed))
         })
     };
     let entry = take(
-        (cycle.start, measure.initial(setting), false),
+        (cycle.start, counter.initial(setting), false),
         &cycle.prefix,
     )?;
     let (.., ends_observed) = take(entry, &cycle.round)?;
     let tail = if ends_observed { &[] } else { &cycle.tail[..] };
-    let (mut actions, mut rounds) = (cycle.prefix.clone(), Vec::new());
-    let (mut at, mut value) = (entry, 0);
-    while rounds.len() < 3 || Some(value) <= measure.limit(setting) {
+    let mut actions = cycle.prefix.clone();
+    let mut rounds = Vec::new();
+    let mut at = entry;
+    let mut value = 0;
+    while rounds.len() < 3 || Some(value) <= counter.limit(setting) {
         at = take(at, &cycle.round).filter(|end| end.0 == entry.0)?;
         let (_, larger, observed) = take(at, tail)?;
         value = (observed && larger > value).then_some(larger)?;
@@ -123,7 +125,7 @@ fn unroll(setting: &Setting, measure: Measure, cycle: &Cycle) -> Option<Witness>
     actions.extend(tail);
     Some(Witness {
         setting: setting.clone(),
-        measure,
+        counter,
         value,
         start: cycle.start,
         actions,

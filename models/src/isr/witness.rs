@@ -1,4 +1,4 @@
-//! A run that reaches the bound of a measure, and its story in Kafka's terms.
+//! A run that reaches the bound of a counter, and its story in Kafka's terms.
 
 use std::ops::Range;
 
@@ -7,25 +7,24 @@ use isrlab_sim::protocol::ReplicaSet;
 use itertools::Itertools;
 use strum::VariantNames;
 
-use super::measure::Measure;
+use super::counter::Counter;
 use super::schedule::{Schedule, Snapshot};
 use super::setting::{Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect, step};
-use crate::parameter::counted;
-use crate::text::{capitalize, or_unknown};
+use crate::text::{capitalize, counted, or_unknown};
 
-/// A run at whose end a measure has its largest value. It is a counterexample if that is above the measure's limit.
+/// A run at whose end a counter has its largest value. It is a counterexample if that is above the counter's limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witness {
     pub(crate) setting: Setting,
-    /// The measure whose bound the run reaches.
-    pub measure: Measure,
-    /// The value of the measure at the end.
+    /// The counter whose bound the run reaches.
+    pub counter: Counter,
+    /// The value of the counter at the end.
     pub(crate) value: u16,
     pub(crate) start: State,
     pub(crate) actions: Vec<Action>,
-    /// If the measure has no bound: the indices in `actions` of each round of its cycle.
+    /// If the counter has no bound: the indices in `actions` of each round of its cycle.
     pub(crate) rounds: Vec<Range<usize>>,
 }
 
@@ -34,7 +33,7 @@ impl Witness {
     pub(crate) fn violates(&self) -> bool {
         !self.rounds.is_empty()
             || self
-                .measure
+                .counter
                 .limit(&self.setting)
                 .is_some_and(|limit| self.value > limit)
     }
@@ -84,8 +83,8 @@ impl Witness {
         Trace {
             model: self.setting.to_string(),
             violated: ViolatedProperty {
-                name: self.measure.name_in(&self.setting).to_owned(),
-                statement: self.measure.statement_in(&self.setting).to_owned(),
+                name: self.counter.name_in(&self.setting).to_owned(),
+                statement: self.counter.statement_in(&self.setting).to_owned(),
             },
             holds: !self.violates(),
             participants: [PRODUCER.to_owned()].into_iter().chain(brokers).collect(),
@@ -97,14 +96,14 @@ impl Witness {
     fn conclusion(&self, end: &Snapshot) -> Vec<String> {
         let setting = &self.setting;
         let time = setting.time(self.value);
-        let finding = match self.measure {
-            Measure::StaysInIsr | Measure::NewLeader => {
+        let finding = match self.counter {
+            Counter::StaysInIsr | Counter::NewLeader => {
                 format!(
                     "broker 2 is outside the ISR, although it fetches at least every {}",
                     setting.time(setting.gap)
                 )
             }
-            Measure::HasCommitted => {
+            Counter::HasCommitted => {
                 let violated = self
                     .last_step()
                     .0
@@ -115,37 +114,37 @@ impl Witness {
                     violated.sentence()
                 )
             }
-            Measure::Monotone => {
+            Counter::Monotone => {
                 "a follower's lag has risen without an append, or faster than the clock".to_owned()
             }
-            Measure::G1 => {
+            Counter::G1 => {
                 format!("broker 2 is in the ISR, and has been below the high watermark for {time}")
             }
-            Measure::LeavesIsr => format!(
+            Counter::LeavesIsr => format!(
                 "broker 2 is in the ISR, and has lacked records without fetching for {time}"
             ),
-            Measure::RejoinsIsr => format!("broker 2 has kept up outside the ISR for {time}"),
-            Measure::NoFlapping => format!(
+            Counter::RejoinsIsr => format!("broker 2 has kept up outside the ISR for {time}"),
+            Counter::NoFlapping => format!(
                 "broker 2 has had {} while it kept up",
-                counted(&[(self.value.into(), "removal")])
+                counted(self.value, "removal")
             ),
-            Measure::G1Strict => {
+            Counter::G1Strict => {
                 format!("broker 2 is in the ISR, and lacks a record that is {time} old")
             }
-            Measure::G2 | Measure::G2AtRemoval => format!(
+            Counter::G2 | Counter::G2AtRemoval => format!(
                 "broker 2 is outside the ISR, although it read to the log end at {}",
                 setting.time(end.tick + u32::from(self.value) - u32::from(setting.lag) - 1)
             ),
-            Measure::NoInstantRejoin => "a fetch would add broker 2 to the ISR again".to_owned(),
-            Measure::LagDrains => {
+            Counter::NoInstantRejoin => "a fetch would add broker 2 to the ISR again".to_owned(),
+            Counter::LagDrains => {
                 format!("broker 2 has kept up for {time} without an append, and its lag is not 0")
             }
-            Measure::CommitsAlone => {
+            Counter::CommitsAlone => {
                 format!("broker 1 has been alone in the ISR with uncommitted records for {time}")
             }
-            Measure::Own(index) => {
+            Counter::Own(index) => {
                 let index = usize::from(index);
-                let state = if self.measure.is_duration(setting) {
+                let state = if self.counter.is_duration(setting) {
                     format!("has been false for {time}")
                 } else {
                     "has just been violated".to_owned()
@@ -182,7 +181,8 @@ struct Story<'a> {
 
 impl Story<'_> {
     fn start(&self) -> String {
-        let (setting, state) = (&self.witness.setting, &self.states[0]);
+        let setting = &self.witness.setting;
+        let state = &self.states[0];
         let leader = match setting.start {
             Start::Established => {
                 "Broker 1 is the leader, and each follower has just fetched.".to_owned()
@@ -329,7 +329,8 @@ pub(super) fn describe_action(
     before: &Snapshot,
     after: &Snapshot,
 ) -> String {
-    let (removed, leo) = (before.isr.without(after.isr), after.log_end_offset);
+    let removed = before.isr.without(after.isr);
+    let leo = after.log_end_offset;
     let mut text = match action {
         Action::Append(_) => format!("{}, so its log ends at {leo}", action.label(setting)),
         Action::Fetch(slot) | Action::Return(slot) => {

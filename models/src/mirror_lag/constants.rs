@@ -2,9 +2,6 @@
 
 use isrlab_sim::protocol::mirror::LagRule;
 
-use crate::error::CheckError;
-use crate::parameter::in_range;
-
 /// Maximum ticks from a poll's response to the next poll.
 pub(super) const POLL_PERIOD: u8 = 1;
 /// Maximum ticks that a response is in flight.
@@ -51,23 +48,29 @@ impl MirrorProfile {
         }
     }
 
-    /// Returns where the profile comes from, and its formula.
-    pub(super) fn definition(self) -> (&'static str, &'static str) {
-        match self {
-            Self::Plain(LagRule::Jira) => ("KAFKA-14112", "LEO − LRO"),
-            Self::Plain(LagRule::JiraCorrected) => (
-                "our correction",
-                "LEO − LRO − 1, or unknown if that is negative or a poll returns a replicated offset",
-            ),
-            Self::Plain(LagRule::LastPolled) => {
-                ("another proposal", "last polled offset − LRO + 1")
+    /// Returns where the profile comes from.
+    pub(super) fn origin(self) -> &'static str {
+        match self.lag_rule() {
+            LagRule::Jira => "KAFKA-14112",
+            LagRule::JiraCorrected => "our correction",
+            LagRule::LastPolled => "another proposal",
+            LagRule::EndOffsets => "proposal KIP-971",
+            LagRule::Flushed => {
+                "LEO − Connect's flushed offset, which is all that released Kafka offers"
             }
-            Self::Plain(LagRule::EndOffsets) => ("proposal KIP-971", "sampled LEO − LRO − 1"),
-            Self::EndOffsetsExpiring => ("proposal KIP-971", "sampled LEO − expiring LRO − 1"),
-            Self::Plain(LagRule::Flushed) => (
-                "LEO − Connect's flushed offset, which is all that released Kafka offers",
-                "LEO − flushed offset",
-            ),
+        }
+    }
+
+    pub(super) fn formula(self) -> &'static str {
+        match self.lag_rule() {
+            LagRule::Jira => "LEO − LRO",
+            LagRule::JiraCorrected => {
+                "LEO − LRO − 1, or unknown if that is negative or a poll returns a replicated offset"
+            }
+            LagRule::LastPolled => "last polled offset − LRO + 1",
+            LagRule::EndOffsets if self.expires() => "sampled LEO − expiring LRO − 1",
+            LagRule::EndOffsets => "sampled LEO − LRO − 1",
+            LagRule::Flushed => "LEO − flushed offset",
         }
     }
 
@@ -91,11 +94,11 @@ impl MirrorProfile {
 pub struct MirrorConstants {
     /// Records of the source log, gaps included, 1 to 4.
     pub records: u32,
-    /// Offsets that hold no record (transaction markers, compacted), 0 to 2.
+    /// Offsets that hold no record (transaction markers, compacted).
     pub gaps: u32,
-    /// Restarts of the task after a crash, 0 to 2.
+    /// Restarts of the task after a crash.
     pub restarts: u32,
-    /// Times the source topic is deleted and recreated, 0 or 1.
+    /// Times the source topic is deleted and recreated.
     pub recreations: u32,
     /// Whether the producer's callbacks come in any order.
     pub any_order: bool,
@@ -114,12 +117,5 @@ impl MirrorConstants {
             any_order: false,
             timed: false,
         }
-    }
-
-    pub(super) fn validate(self) -> Result<(), CheckError> {
-        in_range("records", self.records, 1..=4)?;
-        in_range("gaps", self.gaps, 0..=2)?;
-        in_range("restarts", self.restarts, 0..=2)?;
-        in_range("recreations", self.recreations, 0..=1)
     }
 }

@@ -1,8 +1,4 @@
 //! Labels, variables and conclusions of counterexamples.
-//!
-//! The *task* is MirrorMaker's source task. The *profile* calculates the reported lag from the
-//! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
-//! request for that end offset.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
@@ -14,8 +10,7 @@ use super::model::{MirrorAction, MirrorLag, properties};
 use super::state::{MirrorState, Response};
 use crate::bit_set::members;
 use crate::macros::action_kinds_from_variants;
-use crate::parameter::counted;
-use crate::text::or_unknown;
+use crate::text::{list_counts, or_unknown};
 
 pub(super) const REPORTED_LAG: &str = "rule: reported lag";
 
@@ -57,7 +52,7 @@ impl Describe for MirrorLag {
             (restarts, "task restart"),
             (recreations, "source recreation"),
         ];
-        counted(&counts)
+        list_counts(&counts)
             + if any_order {
                 ", callbacks in any order"
             } else {
@@ -73,12 +68,12 @@ impl Describe for MirrorLag {
     }
 
     fn message(&self, action: &MirrorAction) -> Option<(usize, usize)> {
-        // The numbers are indexes into `participants`.
+        let [source, task, target, rule] = [0, 1, 2, 3];
         match action {
-            MirrorAction::ServePoll => Some((0, 0)),
-            MirrorAction::PollReturns => Some((0, 1)),
-            MirrorAction::Acknowledge { .. } => Some((2, 1)),
-            MirrorAction::SampleReturns => Some((0, 3)),
+            MirrorAction::ServePoll => Some((source, source)),
+            MirrorAction::PollReturns => Some((source, task)),
+            MirrorAction::Acknowledge { .. } => Some((target, task)),
+            MirrorAction::SampleReturns => Some((source, rule)),
             _ => None,
         }
     }
@@ -86,13 +81,15 @@ impl Describe for MirrorLag {
     fn start(&self, _: &MirrorState) -> String {
         format!(
             "The source and the target are empty. The lag is {}.",
-            self.profile.definition().1
+            self.profile.formula()
         )
     }
 
     fn action_label(&self, from: &MirrorState, action: &MirrorAction) -> String {
         let to = self.next_state(from, *action).unwrap_or(*from);
-        let (end, lag, lro) = (from.end, or_unknown(to.reported()), or_unknown(to.lro));
+        let end = from.end;
+        let lag = or_unknown(to.reported());
+        let lro = or_unknown(to.lro);
         let lro_name = if self.profile.reads_flushes() {
             "flushed offset"
         } else {
@@ -187,7 +184,7 @@ impl Describe for MirrorLag {
         vec![match self.property_info()[property].name {
             "monotone" | "rise-is-real" => format!(
                 "The lag rose from {} to {lag} without new records. The backlog was {} and is {}.",
-                before.quiet_lag(),
+                before.quiet_lag.unwrap_or(0),
                 before.quiet_backlog,
                 state.quiet_backlog
             ),

@@ -1,16 +1,18 @@
 //! Model of MirrorMaker 2's replication offset lag (KIP-971), for each profile that calculates it.
 //!
 //! It has one source partition and one source task. The task polls records, sends them to the producer, and gets a
-//! callback for each. The profile gets the source's end offset from each poll, or for `end-offsets` from a periodic
-//! sample. The condition `timed` counts ticks, to bound the age of an end offset. The task and the profiles are
-//! those of [`isrlab_sim::protocol::mirror`].
+//! callback for each. The *meter* calculates the lag from the source's end offset and the last replicated offset (LRO),
+//! by the formula of a profile. It gets the end offset from each poll, or for `end-offsets` from a periodic *sample*.
+//! The condition `timed` counts ticks, to bound the age of an end offset. The task and the meter are those of
+//! [`isrlab_sim::protocol::mirror`].
 
 use itertools::Itertools;
 
-use crate::check::summary::{NO_FAULTS, listed};
+use crate::check::summary::NO_FAULTS;
 use crate::check::{Check, Condition, Models, Results, StateSpace};
-use crate::lag_summary::{cells, monotonicity, publish, recommendation};
+use crate::lag_summary::{cells, monotonicity, recommendation, set_summary};
 use crate::parameter::Parameter;
+use crate::text::listed;
 
 mod constants;
 mod describe;
@@ -70,8 +72,6 @@ const CONDITIONS: [Condition<MirrorConstants>; 6] = [
     },
 ];
 
-impl crate::Replay for MirrorLag {}
-
 pub(crate) static CHECK: Check = Check {
     name: "mirror-lag",
     about: "MirrorMaker 2's replication offset lag (KAFKA-14112, KIP-971)",
@@ -95,7 +95,6 @@ pub(crate) static CHECK: Check = Check {
         Parameter::number("records", 3, "Number of records produced (1 to 4)"),
     ],
     models: Models::Listed(|values| {
-        let mut models = Vec::new();
         let conditions = values.chosen_or(
             "condition",
             &CONDITIONS,
@@ -108,19 +107,11 @@ pub(crate) static CHECK: Check = Check {
             MirrorProfile::name,
             |profile| matches!(profile.name(), "jira" | "jira-corrected" | "flushed"),
         );
-        for condition in conditions {
-            let constants = MirrorConstants {
-                records: values.number("records"),
-                ..condition.faults
-            };
-            for &profile in &profiles {
-                models.push(
-                    StateSpace::new(profile.name(), MirrorLag::new(profile, constants)?)
-                        .under(condition.name, condition.when),
-                );
-            }
-        }
-        Ok(models)
+        let records = values.number("records");
+        StateSpace::matrix(&conditions, &profiles, |profile, faults| {
+            let model = MirrorLag::new(profile, MirrorConstants { records, ..faults })?;
+            Ok(StateSpace::new(profile.name(), model))
+        })
     }),
     summarize,
 };
@@ -130,9 +121,10 @@ fn summarize(results: &mut Results) {
     summary.extend(
         MirrorProfile::ALL
             .iter()
-            .find_map(|profile| recommendation(results, profile.name(), profile.definition().1)),
+            .find_map(|profile| recommendation(results, profile.name(), profile.formula())),
     );
-    let wrong_ends = (cells(results, "reaches-zero").into_iter())
+    let wrong_ends = cells(results, "reaches-zero")
+        .into_iter()
         .filter(|cell| cell.when == NO_FAULTS)
         .filter_map(|cell| {
             let state = &results.trace(cell)?.steps.last()?.state;
@@ -145,8 +137,8 @@ fn summarize(results: &mut Results) {
             "Under {profiles} the lag can stay {lag} when nothing is left to copy."
         ));
     }
-    let origins = MirrorProfile::ALL.map(|profile| (profile.name(), profile.definition().0));
-    publish(results, summary, &origins);
+    let origins = MirrorProfile::ALL.map(|profile| (profile.name(), profile.origin()));
+    set_summary(results, summary, &origins);
     let terms = "LRO: last replicated offset. Backlog: the records that the task has to copy, or to copy again.";
     results.searched.push(terms.to_owned());
 }

@@ -1,8 +1,4 @@
 //! The state of the model. Sets of offsets are bit sets.
-//!
-//! The *task* is MirrorMaker's source task. The *profile* calculates the reported lag from the
-//! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
-//! request for that end offset.
 
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 use isrlab_sim::protocol::{Offset, TimeMs};
@@ -24,7 +20,7 @@ impl Response {
     }
 }
 
-/// Returns a reading that is `age` ticks old. The profile's clock is always 0, so its time is `-age`.
+/// Returns a reading that is `age` ticks old. The meter's clock is always 0, so its time is `-age`.
 fn reading(offset: u8, age: u8) -> Reading {
     Reading {
         offset: offset.into(),
@@ -32,7 +28,7 @@ fn reading(offset: u8, age: u8) -> Reading {
     }
 }
 
-/// The source, the target, the task and the profile, with the history that the properties need.
+/// The source, the target, the task and the meter, with the history that the properties need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MirrorState {
     /// The source's log end offset.
@@ -64,7 +60,7 @@ pub struct MirrorState {
     pub(crate) sample: Option<Response>,
     /// Ticks since the last sample was taken.
     pub(crate) since_sample: u8,
-    /// The profile's log end offset, if known. For `last-polled` it is the last polled offset.
+    /// The meter's log end offset, if known. For `last-polled` it is the last polled offset.
     pub(crate) leo: Option<u8>,
     /// Ticks since `leo` was read, up to `AGE_MAX`.
     pub leo_age: u8,
@@ -74,20 +70,19 @@ pub struct MirrorState {
     pub(crate) seen_in_quiet: bool,
     /// `leo` was read from the current source topic, not from a deleted one.
     pub(crate) seen_this_topic: bool,
-    /// The profile's last replicated offset.
+    /// The meter's last replicated offset.
     pub(crate) lro: Option<u8>,
     /// Ticks since `lro` was set, up to `AGE_MAX`. Always 0 if the LRO does not expire.
     pub(crate) lro_age: u8,
-    /// The reported lag plus [`REPORT_ZERO`]; 0 if it is unknown.
-    pub(super) reported_code: u8,
-    /// The last `reported_code` from an end offset that was read after the producers had stopped; 0
-    /// if there is none. It survives a restart.
-    pub(super) quiet_code: u8,
-    /// [`Self::backlog`] at the time of `quiet_code`.
+    /// The lag that the meter reports, in records.
+    pub(super) lag: Option<i8>,
+    /// The last `lag` from an end offset that was read after the producers had stopped. It survives a restart.
+    pub(super) quiet_lag: Option<i8>,
+    /// [`Self::backlog`] at the time of `quiet_lag`.
     pub(super) quiet_backlog: u8,
-    /// The last step raised `quiet_code`.
+    /// The last step raised `quiet_lag`.
     pub(crate) rose: bool,
-    /// The last step raised `quiet_code`, but not `quiet_backlog`.
+    /// The last step raised `quiet_lag`, but not `quiet_backlog`.
     pub(crate) rose_alone: bool,
     /// The last step, which was not a restart, lowered the LRO.
     pub(crate) lro_went_back: bool,
@@ -95,13 +90,10 @@ pub struct MirrorState {
     pub(crate) responses_since_done: u8,
 }
 
-/// The code of a lag of 0. Lags from −7 to 7 fit into four bits.
-const REPORT_ZERO: i64 = 8;
-
 impl MirrorState {
-    /// Returns the lag that the profile reports, if it is known.
+    /// Returns the lag that the meter reports, if it is known.
     pub fn reported(&self) -> Option<i64> {
-        (self.reported_code != 0).then(|| i64::from(self.reported_code) - REPORT_ZERO)
+        self.lag.map(i64::from)
     }
 
     /// Counts the records of the source below `end` that are not in the target.
@@ -115,11 +107,6 @@ impl MirrorState {
         let unacknowledged = self.in_flight & !self.acknowledged;
         let copied = self.in_target & below(self.position) & !unacknowledged;
         (self.records & !copied).count_ones() as u8
-    }
-
-    /// Returns the lag of `quiet_code`.
-    pub(super) fn quiet_lag(&self) -> i64 {
-        i64::from(self.quiet_code) - REPORT_ZERO
     }
 
     /// Whether all records are in the target and acknowledged.
@@ -140,14 +127,15 @@ impl MirrorState {
     pub(super) fn set_task(&mut self, task: &SourceTask) {
         self.position = task.position() as u8;
         self.committable = task.committable().map(|at| at as u8);
-        (self.in_flight, self.acknowledged) = (0, 0);
+        self.in_flight = 0;
+        self.acknowledged = 0;
         for (at, acknowledged) in task.in_flight_records() {
             self.in_flight |= 1 << at;
             self.acknowledged |= u8::from(acknowledged) << at;
         }
     }
 
-    /// Restores the profile's lag meter, applies `update` to it, and stores the result.
+    /// Restores the meter, applies `update` to it, and stores the result.
     pub(super) fn update_meter<T>(
         &mut self,
         profile: MirrorProfile,
@@ -171,7 +159,7 @@ impl MirrorState {
         self.leo_age = age(state.leo);
         self.lro = state.lro.map(|lro| lro.offset as u8);
         self.lro_age = if profile.expires() { age(state.lro) } else { 0 };
-        self.reported_code = state.reported.map_or(0, |lag| (lag + REPORT_ZERO) as u8);
+        self.lag = state.reported.map(|lag| lag as i8);
         result
     }
 }

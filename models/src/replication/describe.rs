@@ -1,7 +1,4 @@
 //! Labels, variables and conclusions of counterexamples.
-//!
-//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
-//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
@@ -14,7 +11,7 @@ use super::profile::TruncateWhen;
 use super::properties::{self, PROPERTIES, STRONG_ISR, WEAK_ISR};
 use super::view::View;
 use crate::bit_set::indexes;
-use crate::text::capitalize;
+use crate::text::{capitalize, counted};
 
 fn replica_name(replica: impl Into<usize>) -> String {
     format!("replica {}", replica.into() + 1)
@@ -40,10 +37,8 @@ fn epoch_of(view: &View<'_>, replica: usize) -> i64 {
 
 fn request_text(view: &View<'_>, epoch: usize) -> String {
     let request = &view.requests()[epoch];
-    let (leader, isr) = (
-        leader_text(request.leader.into()),
-        isr_value(request.isr.into()),
-    );
+    let leader = leader_text(request.leader.into());
+    let isr = isr_value(request.isr.into());
     format!("LeaderAndIsr(epoch {epoch}, leader {leader}, ISR {isr})")
 }
 
@@ -117,8 +112,7 @@ impl Describe for Replication {
         } = self.constants;
         let crashes = match crashes {
             0 => String::new(),
-            1 => ", 1 crash".to_owned(),
-            _ => format!(", {crashes} crashes"),
+            _ => format!(", {}", counted(crashes, "crash")),
         };
         format!(
             "{replicas} replicas, log size {log_size}, {max_records} records, leader epochs 0 to {max_leader_epoch}{crashes}"
@@ -163,10 +157,8 @@ impl Describe for Replication {
         let latest = || request_text(&after, after.requests().len() - 1);
         let new_isr = isr_value(after.quorum_isr);
         let truncation = |replica: u8| {
-            let (from, to) = (
-                before.replica(replica).end_offset,
-                after.replica(replica).end_offset,
-            );
+            let from = before.replica(replica).end_offset;
+            let to = after.replica(replica).end_offset;
             if from == to {
                 String::new()
             } else {

@@ -2,9 +2,6 @@
 //!
 //! Derived values are not stored. Each epoch has one LeaderAndIsr request, so an epoch determines its leader. A record's
 //! id determines its epoch, and a log's records determine its end offset.
-//!
-//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
-//! The *history* is the optional set of records that a true leader ever committed.
 
 use std::array;
 

@@ -10,6 +10,8 @@
 //! - The *quorum* is ZooKeeper, which stores the current leader, epoch and ISR.
 //! - A *presumed leader* is a replica whose latest request made it leader. There can be several.
 //! - The *true leader* is the presumed leader in the quorum's epoch.
+//!
+//! We add an optional [`History`]: the records that a true leader ever committed.
 
 use crate::check::{Check, Models, StateSpace, summary};
 use crate::error::CheckError;
@@ -26,11 +28,9 @@ mod steps;
 mod view;
 
 pub use constants::Constants;
-pub use model::Replication;
+pub use model::{History, Replication};
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 pub use properties::{STRONG_ISR, WEAK_ISR};
-
-impl crate::Replay for Replication {}
 
 pub(crate) static CHECK: Check = Check {
     name: "replication",
@@ -78,7 +78,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
         ReplicationProfile::name,
     ) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
-        for history in [false, true] {
+        for history in [History::Omitted, History::Tracked] {
             let model = Replication::new(profile, constants, history)?;
             models.push(StateSpace::new(profile.name(), model));
         }

@@ -1,7 +1,4 @@
 //! The model type and its packed state.
-//!
-//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
-//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::{Describe, Indexed, indexed_properties};
 use stateright::{Model, Property};
@@ -17,6 +14,15 @@ use crate::error::CheckError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct State(pub(super) u128);
 
+/// Whether a state has the records that a true leader ever committed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum History {
+    /// The states are those of the TLA+ specification.
+    Omitted,
+    /// `committed-is-forever` needs this. It enlarges the state space.
+    Tracked,
+}
+
 /// The replication model of one profile within one bound.
 #[derive(Clone, Debug)]
 pub struct Replication {
@@ -27,15 +33,14 @@ pub struct Replication {
 }
 
 impl Replication {
-    /// With `history`, a state also tracks which records a true leader ever committed. `committed-is-forever` needs
-    /// that, and it enlarges the state space.
+    /// Returns the model of a profile. With crashes, it adds [`Rules::handles_out_of_range`].
     ///
     /// # Errors
     /// If a constant is out of range, or a state does not fit into 127 bits.
     pub fn new(
         profile: ReplicationProfile,
         constants: Constants,
-        history: bool,
+        history: History,
     ) -> Result<Self, CheckError> {
         let rules = Rules {
             handles_out_of_range: constants.crashes > 0,
@@ -45,14 +50,17 @@ impl Replication {
     }
 
     /// Like [`Self::new`], for any combination of rules.
+    ///
+    /// # Errors
+    /// As for [`Self::new`].
     pub fn with_rules(
         name: &str,
         rules: Rules,
         constants: Constants,
-        history: bool,
+        history: History,
     ) -> Result<Self, CheckError> {
         constants.validate()?;
-        let layout = Layout::new(constants, history);
+        let layout = Layout::new(constants, history == History::Tracked);
         // One bit stays free, because a field without bits can start at the end of the state.
         if layout.bits >= u128::BITS {
             return Err(CheckError::Invalid(format!(
@@ -137,7 +145,8 @@ mod tests {
     #[test]
     fn logs_have_no_holes_and_each_record_has_one_offset() {
         for profile in ReplicationProfile::ALL {
-            let model = Replication::new(profile, Constants::new(2, 2, 2, 2), true).expect("fits");
+            let model = Replication::new(profile, Constants::new(2, 2, 2, 2), History::Tracked)
+                .expect("fits");
             let states = reachable(&model);
             assert!(states.len() > 7000);
             for state in states {
@@ -166,7 +175,8 @@ mod tests {
 
     #[test]
     fn errors_name_the_constant_and_the_accepted_range() {
-        let model = |constants| Replication::new(ReplicationProfile::Kip320, constants, true);
+        let model =
+            |constants| Replication::new(ReplicationProfile::Kip320, constants, History::Tracked);
         let text = |constants| model(constants).expect_err("invalid").to_string();
         assert_eq!(
             text(Constants::new(0, 2, 2, 2)),

@@ -1,7 +1,4 @@
 //! The safety properties of the replication model.
-//!
-//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
-//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::{PropertyInfo, PropertyResults};
 
@@ -39,6 +36,7 @@ pub(super) const PROPERTIES: [PropertyInfo; 4] = [
 
 #[inline]
 pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
+    let [weak_isr, strong_isr, no_divergence, committed_is_forever] = [0, 1, 2, 3];
     let mut results = PropertyResults::default();
     // `property` indexes `PROPERTIES`. `premise` is true if the state gives it something to test.
     let mut mark = |property: u32, premise: bool, violated: bool| {
@@ -50,7 +48,7 @@ pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
             continue;
         }
         if view.presumes_leadership(replica) {
-            for (property, isr) in [(0, leader.isr), (1, view.quorum_isr)] {
+            for (property, isr) in [(weak_isr, leader.isr), (strong_isr, view.quorum_isr)] {
                 let premise = isr & !(1 << replica) != 0;
                 mark(property, premise, !committed_on_all(view, leader, isr));
             }
@@ -58,7 +56,7 @@ pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
         for other in &view.replicas()[replica + 1..] {
             let common_high_watermark = leader.high_watermark.min(other.high_watermark);
             mark(
-                2,
+                no_divergence,
                 common_high_watermark > 0,
                 diverge(view, leader, other, common_high_watermark),
             );
@@ -70,7 +68,11 @@ pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
         let committed_by_earlier_leader =
             view.committed & !view.records_below(leader, view.replica(leader).high_watermark);
         let lost = view.committed & !view.records_below(leader, view.replica(leader).end_offset);
-        mark(3, committed_by_earlier_leader != 0, lost != 0);
+        mark(
+            committed_is_forever,
+            committed_by_earlier_leader != 0,
+            lost != 0,
+        );
     }
     results
 }

@@ -1,7 +1,4 @@
 //! The enabled actions of a state, and their next states. This is the search's hot path.
-//!
-//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
-//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::NO_EPOCH;
@@ -193,10 +190,8 @@ impl Replication {
         } else {
             i32::MAX
         };
-        let (log, high_watermark) = (
-            view.log(follower, rule),
-            follower_view.high_watermark.into(),
-        );
+        let log = view.log(follower, rule);
+        let high_watermark = follower_view.high_watermark.into();
         let offset = truncation_offset(
             rule,
             &log,
@@ -392,7 +387,8 @@ impl Replication {
         };
         let may_expand =
             !self.rules.expand_waits_for_own_epoch || view.high_watermark_reached_own_epoch(leader);
-        let (leader_index, fencing) = (leader as u8, self.rules.isr);
+        let leader_index = leader as u8;
+        let fencing = self.rules.isr;
         for replica in (0..view.count).filter(|&replica| replica != leader) {
             let bit = 1 << replica;
             let caught_up = |offset| view.is_caught_up(fencing, leader, replica, offset);

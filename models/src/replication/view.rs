@@ -1,7 +1,4 @@
 //! An unpacked, read-only view of a state.
-//!
-//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
-//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::NO_EPOCH;

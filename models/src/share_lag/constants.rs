@@ -6,8 +6,7 @@ use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
 use isrlab_sim::protocol::{Profile, TimeMs};
 use strum::IntoStaticStr;
 
-use crate::error::CheckError;
-use crate::parameter::{counted, in_range};
+use crate::text::list_counts;
 
 /// How the lag is calculated, and which defect the leader has.
 #[derive(Clone, Copy, Debug, PartialEq, IntoStaticStr)]
@@ -101,15 +100,15 @@ impl ShareProfile {
 pub struct ShareConstants {
     /// Records produced, 1 to 3.
     pub records: u32,
-    /// Changes of the leader, 0 to 2.
+    /// Changes of the leader.
     pub failovers: u32,
-    /// Failed writes to the share coordinator, 0 to 2.
+    /// Failed writes to the share coordinator.
     pub failures: u32,
     /// Whether a failed write is applied, with only its response lost.
     pub lost_responses: bool,
-    /// Moves of the log start offset, 0 to 2.
+    /// Moves of the log start offset.
     pub log_moves: u32,
-    /// Resets of the group's offset, 0 or 1.
+    /// Resets of the group's offset.
     pub alterations: u32,
 }
 
@@ -131,14 +130,6 @@ impl ShareConstants {
             alterations: 0,
         }
     }
-
-    pub(super) fn validate(self) -> Result<(), CheckError> {
-        in_range("records", self.records, 1..=Self::RECORDS_MAX)?;
-        in_range("failovers", self.failovers, 0..=2)?;
-        in_range("failures", self.failures, 0..=2)?;
-        in_range("log-moves", self.log_moves, 0..=2)?;
-        in_range("alterations", self.alterations, 0..=1)
-    }
 }
 
 impl fmt::Display for ShareConstants {
@@ -148,7 +139,7 @@ impl fmt::Display for ShareConstants {
         } else {
             "lost write"
         };
-        f.write_str(&counted(&[
+        f.write_str(&list_counts(&[
             (self.records, "record"),
             (self.failovers, "fail-over"),
             (self.failures, write),

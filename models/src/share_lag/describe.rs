@@ -1,8 +1,4 @@
 //! Labels, variables and conclusions of counterexamples.
-//!
-//! The group coordinator computes the lag from two *readings*: the share coordinator's *summary*
-//! (start offset and delivery complete count) and the log end offset. To *alter* is to reset the
-//! group's offset.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
@@ -81,14 +77,22 @@ impl Describe for ShareLag {
         .to_vec()
     }
 
-    /// Returns the sender and the receiver, as indexes into `participants`.
     fn message(&self, action: &ShareAction) -> Option<(usize, usize)> {
+        let [
+            producer,
+            member,
+            leader,
+            share_coordinator,
+            group_coordinator,
+        ] = [0, 1, 2, 3, 4];
         match action {
-            ShareAction::Produce => Some((0, 2)),
-            ShareAction::Acquire { .. } => Some((2, 1)),
-            ShareAction::Accept { .. } | ShareAction::Release { .. } => Some((1, 2)),
-            ShareAction::WriteArrives | ShareAction::ResponseLost => Some((2, 3)),
-            ShareAction::FirstReading => Some((3, 4)),
+            ShareAction::Produce => Some((producer, leader)),
+            ShareAction::Acquire { .. } => Some((leader, member)),
+            ShareAction::Accept { .. } | ShareAction::Release { .. } => Some((member, leader)),
+            ShareAction::WriteArrives | ShareAction::ResponseLost => {
+                Some((leader, share_coordinator))
+            }
+            ShareAction::FirstReading => Some((share_coordinator, group_coordinator)),
             _ => None,
         }
     }
@@ -103,7 +107,8 @@ impl Describe for ShareLag {
 
     fn action_label(&self, from: &ShareLagState, action: &ShareAction) -> String {
         let to = self.next_state(from, *action).unwrap_or(*from);
-        let (leader, summary) = (broker(to.leader_epoch), summary_text(&to));
+        let leader = broker(to.leader_epoch);
+        let summary = summary_text(&to);
         let write = from.writes[0].as_ref().map_or(String::new(), write_text);
         let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
         if self.profile == ShareProfile::EndFirst {
@@ -211,7 +216,8 @@ impl Describe for ShareLag {
         path: &[PathStep<ShareLagState, ShareAction>],
     ) -> Vec<String> {
         let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
-        let (leader, backlog) = (broker(state.leader_epoch), state.backlog());
+        let leader = broker(state.leader_epoch);
+        let backlog = state.backlog();
         vec![match PROPERTIES[property].info.name {
             "monotone" | "rise-is-real" => format!(
                 "The lag rose from {} to {} without new records. The backlog {}, and is {backlog}.",
@@ -238,7 +244,9 @@ impl Describe for ShareLag {
             ),
             "acquired-until-expiry" => format!(
                 "Record {} is acquired again, but its lock has already expired.",
-                (state.records.iter())
+                state
+                    .records
+                    .iter()
                     .position(|slot| slot.state == Some(RecordState::Acquired) && !slot.locked)
                     .unwrap_or(0)
             ),

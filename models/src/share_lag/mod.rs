@@ -1,14 +1,16 @@
 //! Model of the lag of a share partition (KIP-1226).
 //!
-//! It has one share partition with its leader, the share coordinator, and the group coordinator, which reads the
-//! share coordinator's summary (start offset and delivery complete count) and then the end offset.
-//! A member acquires and acknowledges records, or lets their locks expire. Writes to
-//! the share coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and the
-//! group's offset is reset. The profiles are those of [`isrlab_sim::protocol::share`].
+//! It has one share partition with its leader, the share coordinator and the group coordinator. The group coordinator
+//! computes the lag from two *readings*: the share coordinator's *summary* (start offset and delivery complete count),
+//! and the log end offset.
+//!
+//! A member acquires and acknowledges records, or lets their locks expire. Writes to the share coordinator can be late
+//! or lost, and so can their responses. Leaders fail, the log start moves, and an operator resets (*alters*) the group's
+//! offset. The rules are those of [`isrlab_sim::protocol::share`].
 
 use crate::check::summary::NO_FAULTS;
 use crate::check::{Check, Condition, Models, Results, StateSpace};
-use crate::lag_summary::{monotonicity, publish, recommendation};
+use crate::lag_summary::{monotonicity, recommendation, set_summary};
 use crate::parameter::Parameter;
 
 mod constants;
@@ -73,8 +75,6 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
     },
 ];
 
-impl crate::Replay for ShareLag {}
-
 pub(crate) static CHECK: Check = Check {
     name: "share-lag",
     about: "The reported lag of a share partition (KIP-1226)",
@@ -96,26 +96,18 @@ pub(crate) static CHECK: Check = Check {
         Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
     models: Models::Listed(|values| {
-        let mut models = Vec::new();
         let profiles = values.chosen_or(
             "profile",
             &ShareProfile::ALL,
             ShareProfile::name,
             |profile| matches!(profile, ShareProfile::Kip1226 | ShareProfile::Kafka44),
         );
-        for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
-            let constants = ShareConstants {
-                records: values.number("records"),
-                ..condition.faults
-            };
-            for &profile in &profiles {
-                models.push(
-                    StateSpace::new(profile.name(), ShareLag::new(profile, constants)?)
-                        .under(condition.name, condition.when),
-                );
-            }
-        }
-        Ok(models)
+        let conditions = values.chosen("condition", &CONDITIONS, |it| it.name);
+        let records = values.number("records");
+        StateSpace::matrix(&conditions, &profiles, |profile, faults| {
+            let model = ShareLag::new(profile, ShareConstants { records, ..faults })?;
+            Ok(StateSpace::new(profile.name(), model))
+        })
     }),
     summarize,
 };
@@ -130,7 +122,7 @@ fn summarize(results: &mut Results) {
         formula,
     ));
     let origins = ShareProfile::ALL.map(|profile| (profile.name(), profile.origin()));
-    publish(results, summary, &origins);
+    set_summary(results, summary, &origins);
     let terms =
         "Backlog: the records that the group has not finished. Writes go to the share coordinator.";
     results.searched.push(terms.to_owned());

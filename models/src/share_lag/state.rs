@@ -34,8 +34,15 @@ pub(crate) struct InFlightWrite {
     pub offset: u8,
     pub state: RecordState,
     pub deliveries: u8,
-    /// The record is pending until this write ends. False for the write after an expired lock.
-    pub awaited: bool,
+    pub kind: WriteKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum WriteKind {
+    /// The record is pending until the write ends, as after an acknowledgement.
+    Awaited,
+    /// The record has its new state already, as after an expired lock.
+    Background,
 }
 
 /// The share coordinator's state.

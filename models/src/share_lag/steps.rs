@@ -7,7 +7,7 @@ use isrlab_sim::protocol::share::{
 use isrlab_sim::protocol::{Offset, TimeMs};
 
 use super::constants::ShareProfile;
-use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, batch};
+use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, WriteKind, batch};
 use crate::bit_set::below;
 
 /// The only member of the share group.
@@ -22,8 +22,12 @@ pub(super) enum WriteOutcome {
 }
 
 /// Derives a write's id from its record, so that the state needs no counter.
-fn write_id(offset: u8, awaited: bool) -> u64 {
-    u64::from(offset) + if awaited { 100 } else { 200 }
+fn write_id(offset: u8, kind: WriteKind) -> u64 {
+    u64::from(offset)
+        + match kind {
+            WriteKind::Awaited => 100,
+            WriteKind::Background => 200,
+        }
 }
 
 impl ShareLagState {
@@ -43,12 +47,14 @@ impl ShareLagState {
                     deadline: TimeMs::ZERO,
                     number: u64::from(offset),
                 }),
-                pending: slot.pending.then(|| (write_id(offset, true), MEMBER)),
+                pending: slot
+                    .pending
+                    .then(|| (write_id(offset, WriteKind::Awaited), MEMBER)),
             };
             Some((Offset::from(offset), record))
         });
-        let (leader_epoch, state_epoch) =
-            (i32::from(self.leader_epoch), i32::from(self.state_epoch));
+        let leader_epoch = i32::from(self.leader_epoch);
+        let state_epoch = i32::from(self.state_epoch);
         let offsets = Offset::from(self.start_offset)..Offset::from(self.end_offset);
         SharePartition::restored(
             profile.settings(),
@@ -79,11 +85,11 @@ impl ShareLagState {
     }
 
     /// Applies `update` to the leader's share partition, and sends the write that it returns. `None` if too many writes
-    /// are in flight. `awaited` is as in [`InFlightWrite::awaited`].
+    /// are in flight.
     pub(super) fn update_partition(
         &self,
         profile: ShareProfile,
-        awaited: bool,
+        kind: WriteKind,
         update: impl FnOnce(&mut SharePartition) -> Option<StateWrite>,
     ) -> Option<ShareLagState> {
         let mut next = *self;
@@ -92,7 +98,7 @@ impl ShareLagState {
         next.set_partition(&partition);
         if let Some(write) = write {
             *next.writes.iter_mut().find(|slot| slot.is_none())? =
-                Some(from_protocol(&write, awaited));
+                Some(from_protocol(&write, kind));
         }
         Some(next)
     }
@@ -185,7 +191,7 @@ impl ShareLagState {
         }
         if write.leader_epoch == next.leader_epoch && write.state_epoch == next.state_epoch {
             let mut partition = next.partition(profile);
-            partition.complete_write(write_id(write.offset, write.awaited), succeeded);
+            partition.complete_write(write_id(write.offset, write.kind), succeeded);
             next.done |= u8::from(succeeded && write.state.is_terminal()) << write.offset;
             next.set_partition(&partition);
         }
@@ -193,7 +199,7 @@ impl ShareLagState {
     }
 }
 
-fn from_protocol(write: &StateWrite, awaited: bool) -> InFlightWrite {
+fn from_protocol(write: &StateWrite, kind: WriteKind) -> InFlightWrite {
     let [batch] = write.batches[..] else {
         panic!("each record of the model is a batch of its own")
     };
@@ -205,13 +211,13 @@ fn from_protocol(write: &StateWrite, awaited: bool) -> InFlightWrite {
         offset: batch.range.first as u8,
         state: batch.state,
         deliveries: batch.delivery_count as u8,
-        awaited,
+        kind,
     }
 }
 
 fn to_protocol(write: &InFlightWrite) -> StateWrite {
     StateWrite {
-        number: write_id(write.offset, write.awaited),
+        number: write_id(write.offset, write.kind),
         leader_epoch: write.leader_epoch.into(),
         state_epoch: write.state_epoch.into(),
         start_offset: write.start_offset.into(),

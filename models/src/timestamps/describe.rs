@@ -101,7 +101,7 @@ impl Describe for Timestamps {
                 compressed,
             } => {
                 let to = self.next_state(from, *action).unwrap_or(*from);
-                let (outcome, times) = if to.rejected.is_some() {
+                let (outcome, times) = if to.rejected {
                     (
                         "rejects",
                         std::iter::once(first).chain(second).map(time).collect_vec(),
@@ -146,7 +146,8 @@ impl Describe for Timestamps {
     ) -> Vec<String> {
         // A counterexample is a shortest path, so its last batch causes the violation.
         let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
-        let (records, first) = (state.records(), usize::from(before.length));
+        let records = state.records();
+        let first = usize::from(before.length);
         let lookup = |search| {
             let (time, offsets) = properties::wrong_lookup(state, search)?;
             let [found, right] = offsets
@@ -156,7 +157,8 @@ impl Describe for Timestamps {
             ))
         };
         let sentence = match self.property_info()[property].name {
-            "monotone" | "monotone-on-election" => (records.windows(2))
+            "monotone" | "monotone-on-election" => records
+                .windows(2)
                 .rfind(|pair| pair[1].stored < pair[0].stored)
                 .map(|pair| {
                     format!(
@@ -166,7 +168,8 @@ impl Describe for Timestamps {
                 }),
             "index-lookup" => lookup(properties::by_running_maximum),
             "binary-search" => lookup(properties::by_binary_search),
-            "create-time-within-limits" => (records.iter())
+            "create-time-within-limits" => records
+                .iter()
                 .find(|entry| !create_time_within_limits(&self.policy(), entry.stored, entry.clock))
                 .map(|entry| {
                     format!(

@@ -9,7 +9,7 @@
 use isrlab_checker::Verdict;
 
 use crate::check::{Check, Models, Results, StateSpace};
-use crate::lag_summary::{cells, holds_when, publish, violated_when};
+use crate::lag_summary::{cells, holds_when, set_summary, violated_when};
 use crate::parameter::Parameter;
 
 mod describe;
@@ -18,10 +18,7 @@ mod profile;
 mod state;
 
 use model::{TimestampConstants, Timestamps};
-use profile::CONDITIONS;
-use profile::TimestampProfile;
-
-impl crate::Replay for Timestamps {}
+use profile::{CONDITIONS, TimestampProfile};
 
 pub(crate) static CHECK: Check = Check {
     name: "timestamps",
@@ -59,15 +56,8 @@ pub(crate) static CHECK: Check = Check {
             |profile| profile.name,
             |profile| matches!(profile.name, "proposed-3026" | "kafka-0.10" | "kafka-4.0"),
         );
-        let mut models = Vec::new();
-        for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
-            for &profile in &profiles {
-                let model = Timestamps::new(profile, condition.faults, constants)?;
-                models
-                    .push(StateSpace::new(profile.name, model).under(condition.name, condition.when));
-            }
-        }
-        Ok(models)
+        let conditions = values.chosen("condition", &CONDITIONS, |it| it.name);
+StateSpace::matrix(&conditions, &profiles, |profile, condition| { let model = Timestamps::new(profile, condition, constants)?; Ok(StateSpace::new(profile.name, model)) })
     }),
     summarize,
 };
@@ -79,7 +69,8 @@ fn summarize(results: &mut Results) {
         Some(format!("{text} {when}."))
     };
     let limits = "create-time-within-limits";
-    let falls = (cells(results, "monotone-on-election").iter())
+    let falls = cells(results, "monotone-on-election")
+        .iter()
         .any(|cell| cell.verdict == Verdict::Violated);
     let summary = [
         holds(
@@ -93,5 +84,5 @@ fn summarize(results: &mut Results) {
     ];
     let summary = summary.into_iter().flatten().collect();
     let origins = TimestampProfile::ALL.map(|profile| (profile.name, profile.origin));
-    publish(results, summary, &origins);
+    set_summary(results, summary, &origins);
 }

@@ -1,11 +1,8 @@
 //! The rules, and the conditions under which they are checked.
 
-use isrlab_sim::protocol::timestamp::{
-    TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
-};
-use isrlab_sim::protocol::{Profile, TimeMs};
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::timestamp::TimestampRules;
 
-use super::Timestamps;
 use crate::check::Condition;
 
 /// A way to validate timestamps.
@@ -87,26 +84,3 @@ pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
         faults: TimestampCondition::ClockBack,
     },
 ];
-
-impl Timestamps {
-    /// The limits are in ticks. They differ where the rules have one for each direction.
-    pub(super) fn policy(&self) -> TimestampPolicy {
-        TimestampPolicy {
-            timestamp_type: match self.condition {
-                TimestampCondition::CreateTime | TimestampCondition::Overflow => {
-                    TimestampType::CreateTime
-                }
-                _ => TimestampType::LogAppendTime,
-            },
-            limits: TimestampLimits {
-                before_max: TimeMs(1),
-                after_max: TimeMs((self.profile.rules < TimestampRules::V3_6).into()),
-            },
-            ..TimestampPolicy::new(self.profile.rules)
-        }
-    }
-
-    pub(super) fn is_create_time(&self) -> bool {
-        self.policy().timestamp_type == TimestampType::CreateTime
-    }
-}

@@ -41,8 +41,10 @@ pub(crate) struct TimestampState {
     pub length: u8,
     /// The log, the same on both brokers. Entries from `length` on have default values.
     pub log: [Entry; RECORDS_MAX],
-    /// `Some` if the last step rejected a batch. The value is whether the log changed anyway.
-    pub rejected: Option<bool>,
+    /// The last step rejected a batch.
+    pub rejected: bool,
+    /// The last step appended records of a rejected batch.
+    pub kept_rejected_records: bool,
 }
 
 impl TimestampState {

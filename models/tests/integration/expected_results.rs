@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use isrlab_checker::{Limits, Verdict, check};
-use isrlab_models::check::{Comparison, Expectation, compare, table};
-use isrlab_models::replication::{Constants, Replication, ReplicationProfile};
+use isrlab_models::check::{Comparison, ExpectedResult, compare, table};
+use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
 
 use crate::command::results;
 
@@ -67,7 +67,7 @@ fn large_models_give_the_expected_results() {
     let model = Replication::new(
         ReplicationProfile::Kip320,
         Constants::new(3, 3, 3, 2),
-        false,
+        History::Omitted,
     )
     .expect("fits");
     let report = check(&model, &Limits::default(), &mut |_| ());
@@ -125,7 +125,7 @@ fn any_changed_result_is_a_change() {
         .into_iter()
         .find(|row| row.model == report.model && row.property == property.name)
         .expect("in the table");
-    let changes: [fn(&mut Expectation); 4] = [
+    let changes: [fn(&mut ExpectedResult); 4] = [
         |row| row.verdict = Verdict::Holds,
         |row| row.distinct_states += 1,
         |row| row.depth -= 1,
@@ -143,7 +143,7 @@ fn any_changed_result_is_a_change() {
             Comparison::Changed(_)
         ));
     }
-    let other = Expectation {
+    let other = ExpectedResult {
         model: "another".to_owned(),
         ..row
     };

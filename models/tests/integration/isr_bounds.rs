@@ -1,7 +1,7 @@
 //! Compares the exact bounds with the formulas of `docs/findings/isr.md`, and tests their confirmation.
 
 use isrlab_models::isr::{
-    Behaviour, Bound, Budget, Graph, LimitedReads, Measure, Mismatch, Setting, Start, exact_bound,
+    Behaviour, Bound, Budget, Counter, Graph, LimitedReads, Mismatch, Setting, Start, exact_bound,
     verify,
 };
 use isrlab_sim::protocol::IsrProfile::{self, *};
@@ -19,7 +19,7 @@ fn graph(setting: &Setting) -> Graph {
 }
 
 /// Returns the bound that follows from reading the rule, or `None` if there is no closed formula.
-fn formula(setting: &Setting, measure: Measure) -> Option<u16> {
+fn formula(setting: &Setting, counter: Counter) -> Option<u16> {
     let [lag, period, gap, writes, messages] = [
         setting.lag,
         setting.period,
@@ -39,28 +39,28 @@ fn formula(setting: &Setting, measure: Measure) -> Option<u16> {
         Post4485 | EpochStart | EqualLeo => 2 * gap > lag,
     };
     let resets_members = merged && setting.reset != NewLeaderReset::ForgetAll;
-    Some(match measure {
-        Measure::HasCommitted | Measure::Monotone | Measure::G1 => 0,
-        Measure::StaysInIsr => removable.into(),
+    Some(match counter {
+        Counter::HasCommitted | Counter::Monotone | Counter::G1 => 0,
+        Counter::StaysInIsr => removable.into(),
         // Of two followers, one can join with an old caught-up time while the other holds the high watermark back.
-        Measure::NewLeader if rule == MaxMessages => return None,
-        Measure::NewLeader => (removable || !resets_members || setting.followers == 2).into(),
+        Counter::NewLeader if rule == MaxMessages => return None,
+        Counter::NewLeader => (removable || !resets_members || setting.followers == 2).into(),
         // The first check after the lag time removes it.
-        Measure::LeavesIsr | Measure::G1Strict => lag + period,
+        Counter::LeavesIsr | Counter::G1Strict => lag + period,
         // The high watermark waits for it from its second fetch on, so it joins at its third.
-        Measure::RejoinsIsr if merged && !removable => 2 * gap,
-        Measure::RejoinsIsr => UNBOUNDED,
-        Measure::NoFlapping if removable => UNBOUNDED,
-        Measure::NoFlapping | Measure::G2AtRemoval if rule == MaxMessages => return None,
-        Measure::NoFlapping => (merged || setting.start == Start::Election).into(),
-        Measure::G2AtRemoval if rule == Proposed4485 => 0,
-        Measure::G2 | Measure::G2AtRemoval => lag + 1,
-        Measure::NoInstantRejoin => 1,
+        Counter::RejoinsIsr if merged && !removable => 2 * gap,
+        Counter::RejoinsIsr => UNBOUNDED,
+        Counter::NoFlapping if removable => UNBOUNDED,
+        Counter::NoFlapping | Counter::G2AtRemoval if rule == MaxMessages => return None,
+        Counter::NoFlapping => (merged || setting.start == Start::Election).into(),
+        Counter::G2AtRemoval if rule == Proposed4485 => 0,
+        Counter::G2 | Counter::G2AtRemoval => lag + 1,
+        Counter::NoInstantRejoin => 1,
         // One fetch reads all records, and the next confirms them.
-        Measure::LagDrains => 2 * gap,
-        Measure::CommitsAlone if merged => UNBOUNDED,
-        Measure::CommitsAlone => 0,
-        Measure::Own(..) => return None,
+        Counter::LagDrains => 2 * gap,
+        Counter::CommitsAlone if merged => UNBOUNDED,
+        Counter::CommitsAlone => 0,
+        Counter::Own(..) => return None,
     })
 }
 
@@ -87,9 +87,9 @@ proptest! {
         for (start, behaviour) in iproduct!(Start::ALL, [Behaviour::Diligent, Behaviour::Returning]) {
             let setting = Setting { start, behaviour, ..setting.clone() };
             let graph = graph(&setting);
-            for measure in Measure::ALL.into_iter().filter(|it| it.applies(&setting)) {
-                if let Some(expected) = formula(&setting, measure) {
-                    prop_assert_eq!(exact_bound(&graph, measure, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", measure, setting);
+            for counter in Counter::ALL.into_iter().filter(|it| it.applies(&setting)) {
+                if let Some(expected) = formula(&setting, counter) {
+                    prop_assert_eq!(exact_bound(&graph, counter, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", counter, setting);
                 }
             }
         }
@@ -127,7 +127,7 @@ fn a_follower_must_read_the_appends_of_one_more_tick_than_its_gap() {
             ..Setting::of(EqualLeo)
         };
         assert_eq!(
-            exact_bound(&graph(&setting), Measure::StaysInIsr, &Budget::unlimited()).unwrap(),
+            exact_bound(&graph(&setting), Counter::StaysInIsr, &Budget::unlimited()).unwrap(),
             Bound::Exactly((spare == 0).into())
         );
     }
@@ -139,24 +139,24 @@ fn stateright_contradicts_a_wrong_bound() {
         behaviour: Behaviour::Any,
         ..Setting::of(Post4485)
     };
-    let measure = Measure::LeavesIsr;
+    let counter = Counter::LeavesIsr;
     for (bound, mismatch) in [
         (Bound::Never, Some(Mismatch::Exceeded)),
         (Bound::Exactly(5), Some(Mismatch::Exceeded)),
         (Bound::Exactly(6), None),
-        (Bound::Exactly(7), Some(Mismatch::NotConfirmed(measure))),
+        (Bound::Exactly(7), Some(Mismatch::NotConfirmed(counter))),
     ] {
         assert_eq!(
-            verify(&setting, &[(measure, bound)], &Budget::unlimited()).err(),
+            verify(&setting, &[(counter, bound)], &Budget::unlimited()).err(),
             mismatch
         );
     }
     let never = verify(
         &setting,
-        &[(Measure::G1, Bound::Never)],
+        &[(Counter::G1, Bound::Never)],
         &Budget::unlimited(),
     );
-    assert_eq!(never.err(), Some(Mismatch::NotConfirmed(Measure::G1)));
+    assert_eq!(never.err(), Some(Mismatch::NotConfirmed(Counter::G1)));
 }
 
 #[test]
@@ -165,11 +165,11 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
         behaviour: Behaviour::Returning,
         ..Setting::of(Pre4485)
     };
-    let outside = exact_bound(&graph(&setting), Measure::RejoinsIsr, &Budget::unlimited()).unwrap();
+    let outside = exact_bound(&graph(&setting), Counter::RejoinsIsr, &Budget::unlimited()).unwrap();
     assert!(
         verify(
             &setting,
-            &[(Measure::RejoinsIsr, outside.clone())],
+            &[(Counter::RejoinsIsr, outside.clone())],
             &Budget::unlimited()
         )
         .is_ok()
@@ -177,11 +177,11 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
     // A follower that stays outside is not removed again.
     let removals = verify(
         &setting,
-        &[(Measure::NoFlapping, outside)],
+        &[(Counter::NoFlapping, outside)],
         &Budget::unlimited(),
     );
     assert_eq!(
         removals.err(),
-        Some(Mismatch::NoGrowth(Measure::NoFlapping))
+        Some(Mismatch::NoGrowth(Counter::NoFlapping))
     );
 }

@@ -7,7 +7,7 @@ use isrlab_checker::{Limits, Verdict};
 use isrlab_models::Definitions;
 use isrlab_models::check::Request;
 use isrlab_models::isr::{
-    Behaviour, Budget, CHECK, Graph, Measure, Setting, Start, exact_bound, settings,
+    Behaviour, Budget, CHECK, Counter, Graph, Setting, Start, exact_bound, settings,
 };
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
@@ -40,19 +40,19 @@ fn library(name: &str) -> &'static str {
     entry.expect("a rule of the library").text
 }
 
-fn bounds(setting: &Setting, measures: &[Measure]) -> Vec<Option<u16>> {
+fn bounds(setting: &Setting, counters: &[Counter]) -> Vec<Option<u16>> {
     let graph = Graph::explore(setting, &Budget::unlimited()).expect("no limit");
-    let measures = measures.iter().filter(|measure| measure.applies(setting));
-    Vec::from_iter(measures.map(|&it| {
+    let counters = counters.iter().filter(|counter| counter.applies(setting));
+    Vec::from_iter(counters.map(|&it| {
         exact_bound(&graph, it, &Budget::unlimited())
             .unwrap()
             .size()
     }))
 }
 
-fn bound(rule: &str, options: &str, measure: Measure) -> u16 {
+fn bound(rule: &str, options: &str, counter: Counter) -> u16 {
     let settings = settings(&values(rule, options)).expect("the model has the rule");
-    bounds(&settings[0], &[measure])[0].expect("tested")
+    bounds(&settings[0], &[counter])[0].expect("tested")
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
                 ..Setting::of(isr_profile)
             };
             assert!(own.custom.is_some());
-            let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &Measure::ALL));
+            let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &Counter::ALL));
             assert_eq!(own_bounds, expected, "{own}");
         }
     }
@@ -80,10 +80,10 @@ const RETURNING: &str = "start=established behaviour=returning";
 fn the_bounds_of_hybrid() {
     let hybrid = library("hybrid");
     // A follower that stops within 100 records of an idle leader stays.
-    assert_eq!(bound(hybrid, RETURNING, Measure::LeavesIsr), UNBOUNDED);
+    assert_eq!(bound(hybrid, RETURNING, Counter::LeavesIsr), UNBOUNDED);
     // The first fetch after its return reads everything. The second makes the high watermark wait
     // for it, and the third joins: 2F.
-    assert_eq!(bound(hybrid, RETURNING, Measure::RejoinsIsr), 4);
+    assert_eq!(bound(hybrid, RETURNING, Counter::RejoinsIsr), 4);
 }
 
 #[test]
@@ -92,11 +92,11 @@ fn the_bounds_of_rejoin_wait() {
     // later. Catching up takes 2F. So the bound is max(2F, W + F − 1).
     for (wait, ticks) in [("5s", 4), ("10s", 5), ("20s", 9)] {
         let options = format!("{RETURNING} rule.wait={wait}");
-        let outside = bound(library("rejoin-wait"), &options, Measure::RejoinsIsr);
+        let outside = bound(library("rejoin-wait"), &options, Counter::RejoinsIsr);
         assert_eq!(outside, ticks, "{wait}");
     }
     // It leaves as under its base: D + P.
-    let behind = bound(library("rejoin-wait"), RETURNING, Measure::LeavesIsr);
+    let behind = bound(library("rejoin-wait"), RETURNING, Counter::LeavesIsr);
     assert_eq!(behind, 6);
 }
 
@@ -106,7 +106,7 @@ fn a_strict_comparison_of_records_differs_from_a_weak_one() {
     for (leaves, removed) in [("lag > 125", 0), ("lag >= 125", 1)] {
         let options = "start=established behaviour=diligent writes=1";
         let rule = format!("leaves = '{leaves}'");
-        let found = bound(&rule, options, Measure::StaysInIsr);
+        let found = bound(&rule, options, Counter::StaysInIsr);
         assert_eq!(found, removed, "{leaves}");
     }
 }
@@ -226,7 +226,7 @@ fn only_an_invariant_without_a_time_gets_limited_reads() {
     for (within, expected) in [("", true), ("within = '5s'", false)] {
         let rule = format!("[[invariant]]\nname = 'own'\ncondition = 'in_isr'\n{within}");
         let settings = settings(&values(&rule, "")).expect("the model has the invariant");
-        let is_limited = |it: &Setting| Measure::own(it).is_some() && it.reads.is_some();
+        let is_limited = |it: &Setting| Counter::own(it).is_some() && it.reads.is_some();
         assert_eq!(settings.iter().any(is_limited), expected, "{within}");
     }
 }
@@ -247,7 +247,7 @@ fn two_followers_can_both_recover() {
     let settings = settings(&values).expect("the model has the invariant");
     let found = settings
         .iter()
-        .filter(|it| Measure::own(it).is_some())
+        .filter(|it| Counter::own(it).is_some())
         .map(|it| (it.followers, it.behaviour, it.start, it.alike));
     let expected = [false, true].map(|alike| (2, Behaviour::Returning, Start::Established, alike));
     assert_eq!(Vec::from_iter(found), expected);
@@ -267,7 +267,7 @@ fn an_invariant_enlarges_no_other_search() {
     let settings = settings(&values(&rule, RETURNING)).expect("the model has the invariants");
     let scale = |it| {
         (
-            Measure::own(it).map(|own| own.name_in(it)),
+            Counter::own(it).map(|own| own.name_in(it)),
             it.followers,
             it.writes,
             it.tick_ms,

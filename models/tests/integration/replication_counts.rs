@@ -5,7 +5,7 @@
 
 use isrlab_checker::{Limits, Report, check};
 use isrlab_models::replication::{
-    Constants, Replication, ReplicationProfile, STRONG_ISR, WEAK_ISR,
+    Constants, History, Replication, ReplicationProfile, STRONG_ISR, WEAK_ISR,
 };
 
 const R2_E1: Constants = Constants::new(2, 2, 2, 1);
@@ -15,7 +15,7 @@ const R3_E1: Constants = Constants::new(3, 2, 2, 1);
 const R3_E2: Constants = Constants::new(3, 2, 2, 2);
 
 fn run(profile: ReplicationProfile, constants: Constants) -> Report {
-    let model = Replication::new(profile, constants, false).expect("fits");
+    let model = Replication::new(profile, constants, History::Omitted).expect("fits");
     check(&model, &Limits::default(), &mut |_| ())
 }
 
@@ -71,7 +71,7 @@ fn large_spaces_are_those_of_the_specification() {
     let model = Replication::new(
         ReplicationProfile::Kip320,
         Constants::new(3, 3, 3, 2),
-        false,
+        History::Omitted,
     );
     let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert_eq!(

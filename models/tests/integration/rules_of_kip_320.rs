@@ -2,14 +2,19 @@
 
 use isrlab_checker::{Limits, check};
 use isrlab_models::replication::{
-    Constants, Fencing, Replication, ReplicationProfile, Rules, TruncateWhen,
+    Constants, Fencing, History, Replication, ReplicationProfile, Rules, TruncateWhen,
 };
 use isrlab_sim::protocol::FollowerTruncation;
 
 /// Lengths of the shortest counterexamples, in the order of the properties: weak ISR, strong ISR, no
 /// divergence, committed is forever.
 fn lengths(rules: Rules) -> [Option<usize>; 4] {
-    let model = Replication::with_rules("ablation", rules, Constants::new(3, 2, 2, 2), true);
+    let model = Replication::with_rules(
+        "ablation",
+        rules,
+        Constants::new(3, 2, 2, 2),
+        History::Tracked,
+    );
     let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert!(report.is_complete());
     let lengths: Vec<_> = report

@@ -2,7 +2,7 @@
 
 use isrlab_checker::trace::{Change, Trace};
 use isrlab_checker::{Describe, Limits, check};
-use isrlab_models::replication::{Constants, Replication, ReplicationProfile};
+use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
 
 use crate::grid::Grid;
 
@@ -74,7 +74,7 @@ fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
 fn counterexamples_are_shortest_paths_of_the_model() {
     for profile in ReplicationProfile::ALL {
         let constants = Constants::new(2, 2, 2, 2);
-        let model = Replication::new(profile, constants, true).expect("fits");
+        let model = Replication::new(profile, constants, History::Tracked).expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
@@ -85,7 +85,8 @@ fn counterexamples_are_shortest_paths_of_the_model() {
 #[ignore = "a large search: .ci/full searches"]
 fn counterexamples_of_three_replicas_are_paths_of_the_model() {
     for profile in ReplicationProfile::ALL {
-        let model = Replication::new(profile, Constants::new(3, 1, 2, 2), true).expect("fits");
+        let model =
+            Replication::new(profile, Constants::new(3, 1, 2, 2), History::Tracked).expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
@@ -120,7 +121,7 @@ fn a_message_has_a_sender_and_a_receiver_among_the_participants() {
     let model = Replication::new(
         ReplicationProfile::Kip101,
         Constants::new(2, 2, 2, 2),
-        false,
+        History::Omitted,
     )
     .expect("fits");
     let trace = counterexamples(&model).remove(0);

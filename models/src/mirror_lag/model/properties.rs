@@ -16,7 +16,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 7] = [
             statement: "once the source's last LEO has been read, the lag never rises",
             ..MONOTONE
         },
-        premise: |_, state| state.quiet_code != 0,
+        premise: |_, state| state.quiet_lag.is_some(),
         holds: |_, state| !state.rose,
     },
     PropertyDef {
@@ -24,7 +24,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 7] = [
             statement: "once the last LEO has been read, the lag rises only if the backlog rose",
             ..RISE_IS_REAL
         },
-        premise: |_, state| state.quiet_code != 0,
+        premise: |_, state| state.quiet_lag.is_some(),
         holds: |_, state| !state.rose_alone,
     },
     PropertyDef {

@@ -1,8 +1,4 @@
 //! The properties of the reported lag and of the share partition.
-//!
-//! The group coordinator computes the lag from two *readings*: the share coordinator's *summary*
-//! (start offset and delivery complete count) and the log end offset. To *alter* is to reset the
-//! group's offset.
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::protocol::share::RecordState;

@@ -4,14 +4,18 @@ pub(super) mod properties;
 
 use isrlab_checker::properties_of;
 use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
+use isrlab_sim::protocol::timestamp::{
+    Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampLimits, TimestampPolicy,
+    TimestampRules, TimestampType, validate,
+};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::profile::{TimestampCondition, TimestampProfile};
 use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
 use crate::error::CheckError;
-use crate::parameter::{counted, in_range};
+use crate::parameter::in_range;
+use crate::text::counted;
 
 /// The size of the model.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,7 +30,7 @@ pub(crate) struct TimestampConstants {
 
 impl std::fmt::Display for TimestampConstants {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let records = counted(&[(self.max_records.into(), "record")]);
+        let records = counted(self.max_records, "record");
         write!(
             f,
             "{records}, clocks 0 to {}, leader epochs 0 to {}",
@@ -66,8 +70,7 @@ pub(crate) struct Timestamps {
 }
 
 impl Timestamps {
-    /// # Errors
-    /// If a constant is out of range.
+    /// Fails if a constant is out of range.
     pub(crate) fn new(
         profile: TimestampProfile,
         condition: TimestampCondition,
@@ -83,6 +86,27 @@ impl Timestamps {
         })
     }
 
+    /// The limits are in ticks. They differ where the rules have one for each direction.
+    pub(super) fn policy(&self) -> TimestampPolicy {
+        TimestampPolicy {
+            timestamp_type: match self.condition {
+                TimestampCondition::CreateTime | TimestampCondition::Overflow => {
+                    TimestampType::CreateTime
+                }
+                _ => TimestampType::LogAppendTime,
+            },
+            limits: TimestampLimits {
+                before_max: TimeMs(1),
+                after_max: TimeMs((self.profile.rules < TimestampRules::V3_6).into()),
+            },
+            ..TimestampPolicy::new(self.profile.rules)
+        }
+    }
+
+    pub(super) fn is_create_time(&self) -> bool {
+        self.policy().timestamp_type == TimestampType::CreateTime
+    }
+
     /// Returns the timestamps that producers may send. LogAppendTime ignores them, so two are enough there.
     fn times(&self) -> Vec<TimeMs> {
         let last = i64::from(self.constants.max_clock) + 1;
@@ -91,7 +115,9 @@ impl Timestamps {
         } else {
             vec![NO_TIMESTAMP, TimeMs(last)]
         };
-        times.extend((self.condition == TimestampCondition::Overflow).then_some(WRAPPING));
+        if self.condition == TimestampCondition::Overflow {
+            times.push(WRAPPING);
+        }
         times
     }
 
@@ -114,7 +140,8 @@ impl Timestamps {
         let batch = SentBatch::new(codec, &records);
         let clock = state.leader_clock();
         let mut next = TimestampState {
-            rejected: None,
+            rejected: false,
+            kept_rejected_records: false,
             ..*state
         };
         let entry = |index: usize, record: &SentRecord| Entry {
@@ -151,7 +178,8 @@ impl Timestamps {
                         .filter(|(index, _)| is_valid(*index));
                     valid.for_each(|(index, record)| next.append(entry(index, record)));
                 }
-                next.rejected = Some(next.length != state.length);
+                next.rejected = true;
+                next.kept_rejected_records = next.length != state.length;
             }
         }
         next
@@ -204,7 +232,8 @@ impl Model for Timestamps {
         action: TimestampAction,
     ) -> Option<TimestampState> {
         let mut next = TimestampState {
-            rejected: None,
+            rejected: false,
+            kept_rejected_records: false,
             ..*state
         };
         match action {

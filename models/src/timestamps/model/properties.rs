@@ -40,8 +40,8 @@ const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
             "a rejected batch leaves the log as it was",
             "a batch was rejected while the log held a record",
         ),
-        premise: |_, state| state.rejected.is_some() && state.length > 0,
-        holds: |_, state| state.rejected != Some(true),
+        premise: |_, state| state.rejected && state.length > 0,
+        holds: |_, state| !state.kept_rejected_records,
     },
 ];
 
@@ -52,8 +52,8 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
             "within a leader epoch LogAppendTime never falls",
             "two records of one epoch are stored",
         ),
-        premise: |_, state| neighbours(state, true).next().is_some(),
-        holds: |_, state| neighbours(state, true).all(is_monotonic),
+        premise: |_, state| neighbours(state, u8::eq).next().is_some(),
+        holds: |_, state| neighbours(state, u8::eq).all(is_monotonic),
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -61,8 +61,8 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
             "LogAppendTime never falls when the leader changes",
             "records of two epochs are stored",
         ),
-        premise: |_, state| neighbours(state, false).next().is_some(),
-        holds: |_, state| neighbours(state, false).all(is_monotonic),
+        premise: |_, state| neighbours(state, u8::ne).next().is_some(),
+        holds: |_, state| neighbours(state, u8::ne).all(is_monotonic),
     },
 ];
 
@@ -131,12 +131,15 @@ pub(crate) fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
         .collect()
 }
 
-/// Returns the pairs of neighbouring records whose epochs are equal (`same_epoch`) or differ.
-fn neighbours(state: &TimestampState, same_epoch: bool) -> impl Iterator<Item = &[Entry]> {
+/// Returns the pairs of neighbouring records whose epochs have this relation.
+fn neighbours(
+    state: &TimestampState,
+    relation: fn(&u8, &u8) -> bool,
+) -> impl Iterator<Item = &[Entry]> {
     state
         .records()
         .windows(2)
-        .filter(move |pair| (pair[0].epoch == pair[1].epoch) == same_epoch)
+        .filter(move |pair| relation(&pair[0].epoch, &pair[1].epoch))
 }
 
 fn is_monotonic(pair: &[Entry]) -> bool {

@@ -11,16 +11,16 @@ use std::fmt;
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::invariant::StateQuantity;
 
-use self::Measure::*;
+use self::Counter::*;
 use super::custom::OwnInvariant;
 use super::monitor::{Status, statuses};
 use super::setting::{Behaviour, Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect};
 
-/// The counter of a property. The built-in ones are about the first follower.
+/// A number along a run, which a property limits. The built-in ones are about the first follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Measure {
+pub enum Counter {
     /// 1 if an established leader removes a follower that has always kept up.
     StaysInIsr,
     /// 1 if a step violates an [`Invariant`](super::Invariant).
@@ -41,7 +41,7 @@ pub enum Measure {
     G2,
     /// The same at a removal.
     G2AtRemoval,
-    /// As [`Measure::StaysInIsr`], after an election.
+    /// As [`Counter::StaysInIsr`], after an election.
     NewLeader,
     /// 1 if its next fetch would add it to the ISR right after its removal.
     NoInstantRejoin,
@@ -75,9 +75,9 @@ impl Update {
     }
 }
 
-impl Measure {
-    /// The built-in measures, in the order of the results.
-    pub const ALL: [Measure; 14] = [
+impl Counter {
+    /// The built-in counters, in the order of the results.
+    pub const ALL: [Counter; 14] = [
         StaysInIsr,
         HasCommitted,
         Monotone,
@@ -100,12 +100,12 @@ impl Measure {
     }
 
     /// Returns the user's invariant in a setting, for the first follower.
-    pub fn own(setting: &Setting) -> Option<Measure> {
+    pub fn own(setting: &Setting) -> Option<Counter> {
         setting.own_invariant().map(|_| Own(0))
     }
 
-    /// Returns the measure for each follower that it must be checked for.
-    pub(super) fn for_each_follower(self, setting: &Setting) -> Vec<Measure> {
+    /// Returns the counter for each follower that it must be checked for.
+    pub(super) fn for_each_follower(self, setting: &Setting) -> Vec<Counter> {
         match self.invariant(setting) {
             Some(own) if own.reads(StateQuantity::is_of_follower) => {
                 Vec::from_iter((0..setting.followers).map(Own))
@@ -114,19 +114,21 @@ impl Measure {
         }
     }
 
-    /// Returns the user's invariant, if this is its measure.
+    /// Returns the user's invariant, if this is its counter.
     pub(super) fn invariant(self, setting: &Setting) -> Option<&OwnInvariant> {
         setting.own_invariant().filter(|_| matches!(self, Own(_)))
     }
 
     /// Returns the name of its property in results.
     pub fn name_in(self, setting: &Setting) -> &str {
-        (self.invariant(setting)).map_or(self.name(), |own| &own.invariant.name)
+        self.invariant(setting)
+            .map_or(self.name(), |own| &own.invariant.name)
     }
 
     /// Returns the sentence of its property in results.
     pub(super) fn statement_in(self, setting: &Setting) -> &str {
-        (self.invariant(setting)).map_or(self.info().statement, |own| &own.invariant.text)
+        self.invariant(setting)
+            .map_or(self.info().statement, |own| &own.invariant.text)
     }
 
     /// Returns the name of its property in stateright. That must be static, so the user's invariants share one.
@@ -264,7 +266,7 @@ impl Measure {
 
     /// Returns how a step changes the counter, and whether the premise is true, so that the new value counts. The
     /// change must not depend on the counter, or a cycle would prove nothing.
-    pub(super) fn follow(
+    pub(super) fn update(
         self,
         setting: &Setting,
         before: &State,
@@ -274,7 +276,8 @@ impl Measure {
     ) -> (Update, bool) {
         use Update::{Decrement, Increment, Keep, Set};
         // Offsets are distances below the leader's log end offset, so a larger value is further behind.
-        let (follower, in_isr) = (&after.followers[0], after.in_isr(0));
+        let follower = &after.followers[0];
+        let in_isr = after.in_isr(0);
         let is_tick = action == Action::Tick;
         let ticks_while = |holds: bool| match (holds, is_tick) {
             (false, _) => Set(0),
@@ -342,7 +345,7 @@ impl Measure {
     }
 }
 
-impl fmt::Display for Measure {
+impl fmt::Display for Counter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
