@@ -79,14 +79,17 @@ impl ReproduceArgs {
         let scenario = scenario::apply(written, &input.with_seed_as_key(), ByDefault::First)?;
         scenario::print_notes(&scenario, &[]);
         let mut plan = Plan::replay(scenario, &self.scenario);
-        (plan.kind, plan.seeds.count, plan.strict) =
-            (FolderKind::Reproduce, self.repeat, self.strict);
+        plan.kind = FolderKind::Reproduce;
+        plan.seeds.count = self.repeat;
+        plan.strict = self.strict;
         let options = &mut plan.real_options;
         options.push(("--kafka", self.kafka.clone()));
         for path in &self.classpath {
             options.push(("--classpath", path.display().to_string()));
         }
-        options.extend((self.repeat > 1).then(|| ("--repeat", self.repeat.to_string())));
+        if self.repeat > 1 {
+            options.push(("--repeat", self.repeat.to_string()));
+        }
         Ok((plan, build))
     }
 
@@ -177,6 +180,7 @@ fn repeat(
     run_in: impl Fn(&Path) -> real::Result<(RunRecord, RealRun)>,
 ) -> Result<(Results, Option<RealRun>), Error> {
     let (mut records, mut worst) = (Vec::new(), None);
+    let mut failed_run = None;
     for number in 1..=args.repeat {
         if args.repeat > 1 {
             args.output
@@ -189,19 +193,24 @@ fn repeat(
             // The results are incomplete, but the violations of earlier runs still count.
             Err(error) => {
                 output::error(&error.to_string());
+                failed_run = Some(number);
                 break;
             }
         };
         let outcome = record.outcome(plan.strict);
         if real.outcomes.iter().all(|earlier| outcome > *earlier) {
-            (worst, real.compared_run) = (Some(run), number);
+            worst = Some(run);
+            real.compared_run = number;
         }
         real.outcomes.push(outcome);
         records.push(record);
     }
     let mut tables = RunTables::create(folder, plan, None)?;
     let records = records.into_iter().map(|it| tables.add(&it).map(|()| it));
-    let results = Results::of(plan, records)?;
+    let mut results = Results::of(plan, records)?;
+    if let Some(number) = failed_run {
+        results.explain_missing_runs(&format!("the harness failed in run {number}"));
+    }
     tables.commit()?;
     write_checks(folder, &results)?;
     Ok((results, worst))

@@ -194,7 +194,7 @@ impl Results {
                 .any(|it| it.check.kind == CheckKind::Expectation);
         if plan.strict && !plan.axes.is_empty() && !is_covered {
             for expectation in plan.scenario.expectations() {
-                let (name, place) = (expectation.that(), plan.scenario.location_of(expectation));
+                let (name, place) = (expectation.sentence(), plan.scenario.location_of(expectation));
                 if expectation.is_under(plan.profile(number))
                     && !totals
                         .iter()
@@ -272,20 +272,22 @@ impl Results {
             format!("{}{planned} runs finished", self.runs_finished),
         )];
         let is_about_build = |it: &Expectation| it.is_under(&plan.profiles[0]);
-        for expectation in plan.scenario.expectations().iter().filter(|_| is_complete) {
-            let (name, place) = (expectation.that(), plan.scenario.location_of(expectation));
+        let expectations = plan.scenario.expectations();
+        for (index, expectation) in expectations.iter().enumerate().filter(|_| is_complete) {
+            let (name, place) = (expectation.sentence(), plan.scenario.location_of(expectation));
             let is_checked = self
                 .checks
                 .iter()
                 .any(|it| it.check.name == name && it.check.place == place);
             let reason = match plan.kind {
                 _ if is_checked => continue,
-                // One build has one profile. The scenario may have other expectations for it.
-                FolderKind::Reproduce
-                    if !is_about_build(expectation)
-                        && plan.scenario.expectations().iter().any(is_about_build) =>
-                {
-                    continue;
+                // One build has one profile. If no expectation is for it, the first one says so.
+                FolderKind::Reproduce if !is_about_build(expectation) => {
+                    if index > 0 || expectations.iter().any(is_about_build) {
+                        continue;
+                    }
+                    let profile = plan.profiles[0].name();
+                    format!("none of the scenario's expectations applies to {profile}")
                 }
                 FolderKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
                 _ => expectation.skip_reason(&plan.profiles),
@@ -312,6 +314,15 @@ impl Results {
                 .map(|check| CheckTotal::new(check, plan.strict)),
         );
         self
+    }
+
+    /// Reports `reason`, a clause, in place of an interruption.
+    pub fn explain_missing_runs(&mut self, reason: &str) {
+        for CheckTotal { check, .. } in &mut self.checks {
+            if check.kind == CheckKind::Completion && check.name == INTERRUPTED {
+                check.name = reason.to_owned();
+            }
+        }
     }
 
     /// Whether every run of the plan has finished.

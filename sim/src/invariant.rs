@@ -28,7 +28,11 @@ isrlab_protocol::quantities! {
 impl StateQuantity {
     /// Whether each follower has its own value. An invariant with such a quantity must hold for every follower.
     pub fn is_of_follower(self) -> bool {
-        self >= StateQuantity::Follower
+        use StateQuantity::*;
+        matches!(
+            self,
+            Follower | InIsr | Offset | FollowerLeo | Lag | SinceCaughtUp
+        )
     }
 }
 

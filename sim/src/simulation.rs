@@ -114,7 +114,7 @@ impl Simulation {
         let (end, mut summary) = self.cluster.run(options, &mut tee, keep_going);
         let checker = &mut self.checker;
         for (partition, at) in self.cluster.last_at_capacity(&summary).enumerate() {
-            checker.was_at_capacity(partition, at);
+            checker.set_at_capacity(partition, at);
         }
         summary.history = checker.finish(SimTime::from_nanos(summary.duration_ns));
         match summary.history.self_check_failure() {

@@ -2,7 +2,7 @@
 
 use isrlab_reports::document::reproduction;
 use isrlab_runner::folder::FolderKind;
-use isrlab_runner::{Outcome, Plan, Reproduction, Results, Row, RunRecord, run};
+use isrlab_runner::{CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, run};
 use isrlab_sim::cluster::NoObserver;
 use isrlab_sim::history::Cause;
 
@@ -58,14 +58,39 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     for violation in &mut summary.history.violations {
         violation.cause = Cause::Unknown;
     }
-    let results = Results::of::<()>(&plan, [Ok(RunRecord::real(&cell, summary))]).unwrap();
+    let mut results = Results::of::<()>(&plan, [Ok(RunRecord::real(&cell, summary))]).unwrap();
     assert_eq!(results.cells[0].metric("hw_stalled").count(), 0);
+    results.explain_missing_runs("the harness failed");
     let text = unwrapped(&reproduction(&results, &real, &[], None).text());
+    assert!(!text.contains("interrupted"), "{text}");
     for part in [
+        "harness failed",
         "A violation occurred in 1 of 3 runs; 1 had no verdict. The table shows run-2.",
         "There the cause is forgotten-proposal.",
         "first election, from 7 s 198 ms 500 ms to 2 s 75 % yes",
     ] {
         assert!(text.contains(part) && !text.contains("unknown"), "{text}");
     }
+}
+
+#[test]
+fn expectations_for_other_profiles_give_one_note() {
+    let scenario = isrlab_scenarios::Scenario::from_library("kafka-4485");
+    let mut plan = Plan::replay(scenario.unwrap(), "t");
+    plan.kind = FolderKind::Reproduce;
+    plan.strict = true;
+    plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
+    let record = RunRecord::real(&plan.prepare(0).unwrap(), Default::default());
+    let results = Results::of::<()>(&plan, [Ok(record)]).unwrap();
+    let notes = results
+        .checks
+        .iter()
+        .filter(|it| it.check.kind == CheckKind::Expectation);
+    assert_eq!(
+        Vec::from_iter(notes.map(|it| (it.outcome, &*it.check.evidence))),
+        [(
+            Outcome::Incomplete,
+            "none of the scenario's expectations applies to kafka-0.10.1"
+        )]
+    );
 }

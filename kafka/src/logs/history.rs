@@ -41,9 +41,9 @@ impl Status {
 #[derive(Clone, Debug)]
 pub struct IsrChange {
     /// The time of the confirmation, or else of the proposal; `None` if the line has no time.
-    pub at: Option<i64>,
+    pub time_ms: Option<i64>,
     /// The time of the leader's proposal; `None` if no line with a time shows one.
-    pub proposed_at: Option<i64>,
+    pub proposed_ms: Option<i64>,
     /// An index into [`History::partitions`].
     pub partition: usize,
     /// The last known leader before the change.
@@ -58,16 +58,16 @@ pub struct IsrChange {
     pub status: Status,
     /// Empty unless the line of the proposal has offsets.
     pub offsets: Offsets,
-    /// Whether the line about it is missing. It then happened at some time before `at`.
+    /// Whether the line about it is missing. It then happened at some time before `time_ms`.
     pub is_implied: bool,
     /// The partition epoch after the change.
     epoch: Option<i32>,
 }
 
 impl IsrChange {
-    /// Returns `at`, unless the change is implied.
+    /// Returns `time_ms`, unless the change is implied.
     pub(crate) fn exact_time(&self) -> Option<i64> {
-        self.at.filter(|_| !self.is_implied)
+        self.time_ms.filter(|_| !self.is_implied)
     }
 
     /// Returns each replica that leaves (`false`) or joins (`true`).
@@ -83,7 +83,7 @@ impl IsrChange {
 #[derive(Clone, Debug)]
 pub struct Election {
     /// The time of the first line that shows the new leader.
-    pub at: Option<i64>,
+    pub time_ms: Option<i64>,
     /// An index into [`History::partitions`].
     pub partition: usize,
     /// The broker id of the old leader.
@@ -107,7 +107,7 @@ impl Election {
         entry: &Entry,
     ) -> Self {
         Election {
-            at: entry.time(),
+            time_ms: entry.time(),
             partition,
             from,
             to,
@@ -122,7 +122,7 @@ impl Election {
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerChange {
     /// The time of the first line about it; `None` if that has no time.
-    pub at: Option<i64>,
+    pub time_ms: Option<i64>,
     /// The id of the affected broker, which need not be the writer of the line.
     pub broker: i32,
     /// The state that the broker entered.
@@ -167,11 +167,12 @@ pub struct Partition {
 struct Cursor {
     topic_id: Option<String>,
     /// The partition epoch and the leader epoch of the known ISR.
-    isr_epochs: (Option<i32>, Option<i32>),
+    isr_partition_epoch: Option<i32>,
+    isr_leader_epoch: Option<i32>,
     /// The highest partition epoch of any line.
     partition_epoch: Option<i32>,
     /// The time of the last line with a new ISR or leader.
-    changed_at: i64,
+    changed_ms: i64,
     /// The last leader that a line named, unless it has become a follower.
     last_leader: Option<i32>,
     /// The brokers that became followers of an unknown leader.
@@ -242,13 +243,13 @@ pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
                     let is_for_this = matches!(&entries[index].event, Event::Proposal(_, it) if Some(&it.to) == state.isr.as_ref());
                     first_epoch > *epoch
                         && !is_for_this
-                        && entry.at - entries[index].at <= SAME_EVENT_MS
+                        && entry.time_ms - entries[index].time_ms <= SAME_EVENT_MS
                 };
                 let target = proposal.filter(is_later).unwrap_or(first);
                 // A controller logs some changes twice. Its own lines are in order.
                 let is_own =
                     matches!(&entries[first].event, Event::State(_, it) if it.old_isr.is_some());
-                if !is_own && entry.at - entries[target].at <= SAME_EVENT_MS {
+                if !is_own && entry.time_ms - entries[target].time_ms <= SAME_EVENT_MS {
                     moves.push((index, target, *epoch));
                 }
             }
@@ -260,7 +261,8 @@ pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
     }
     let mut keys = Vec::from_iter((0..entries.len()).map(|index| (index, i32::MAX)));
     for (index, target, epoch) in moves {
-        (entries[index].at, keys[index]) = (entries[target].at, (target, epoch));
+        entries[index].time_ms = entries[target].time_ms;
+        keys[index] = (target, epoch);
     }
     let mut keyed = Vec::from_iter(keys.into_iter().zip(entries.drain(..)));
     keyed.sort_by_key(|(key, _)| *key);
@@ -272,7 +274,9 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     let (mut direct, mut confirming) = (HashSet::new(), HashSet::new());
     for entry in entries {
         match &entry.event {
-            Event::Proposal(_, proposal) if proposal.is_direct => direct.extend([proposal.leader]),
+            Event::Proposal(_, proposal) if proposal.is_direct => {
+                direct.insert(proposal.leader);
+            }
             Event::State(_, state) if state.author == Author::Leader => {
                 confirming.extend(state.leader)
             }
@@ -351,12 +355,12 @@ impl History {
                     let last = last_of_broker.insert(broker, (entry, kind));
                     let is_repeated = last.is_some_and(|(last, last_kind)| {
                         last_kind == kind
-                            && entry.at - last.at <= SAME_EVENT_MS
+                            && entry.time_ms - last.time_ms <= SAME_EVENT_MS
                             && (last.pattern != entry.pattern || kind == ShuttingDown)
                     });
                     if !is_repeated {
                         history.brokers.push(BrokerChange {
-                            at: entry.time(),
+                            time_ms: entry.time(),
                             broker,
                             kind,
                         });
@@ -365,7 +369,9 @@ impl History {
                         last_down.insert(broker, entry.time());
                     }
                 }
-                Event::Version(version) => history.versions.extend([version.clone()]),
+                Event::Version(version) => {
+                    history.versions.insert(version.clone());
+                }
                 Event::Refusal(..) | Event::Truncation(..) => {}
             }
         }
@@ -404,7 +410,7 @@ impl History {
             let is_empty =
                 state.leader_epoch == Some(0) && state.role.is_some_and(|(_, leo)| leo == 0);
             let has_moved_on =
-                old.leader_epoch > Some(0) && entry.at - old.cursor.changed_at > SAME_EVENT_MS;
+                old.leader_epoch > Some(0) && entry.time_ms - old.cursor.changed_ms > SAME_EVENT_MS;
             old.is_replaced = (state.topic_id.is_some() && old.cursor.topic_id.is_some())
                 || (state.is_created && old.isr.is_some())
                 || (is_empty && has_moved_on);
@@ -444,8 +450,8 @@ impl History {
             partition.store_isr(to, entry);
         }
         self.changes.push(IsrChange {
-            at: entry.time(),
-            proposed_at: entry.time(),
+            time_ms: entry.time(),
+            proposed_ms: entry.time(),
             partition: index,
             leader: Some(*leader),
             old_isr: from.clone(),
@@ -466,15 +472,14 @@ impl History {
         // A leader does not commit an old epoch that late. The topic was created again, and those lines are missing.
         if state.author == Author::Leader
             && is_older(state.partition_epoch, cursor.partition_epoch)
-            && entry.at - cursor.changed_at > SAME_EVENT_MS
+            && entry.time_ms - cursor.changed_ms > SAME_EVENT_MS
         {
-            (
-                cursor.isr_epochs,
-                cursor.partition_epoch,
-                partition.leader_epoch,
-            ) = Default::default();
+            cursor.isr_partition_epoch = None;
+            cursor.isr_leader_epoch = None;
+            cursor.partition_epoch = None;
+            partition.leader_epoch = None;
         }
-        let is_recent = entry.at - cursor.changed_at <= SAME_EVENT_MS;
+        let is_recent = entry.time_ms - cursor.changed_ms <= SAME_EVENT_MS;
         let is_stale = is_older(state.partition_epoch, cursor.partition_epoch)
             || is_older(state.leader_epoch, partition.leader_epoch);
         // With ZooKeeper, a leader from outside the ISR is unclean. Kafka 1.1 to 3.1 do not log that.
@@ -482,7 +487,7 @@ impl History {
             || (state.is_failover
                 && state
                     .partition_epoch
-                    .is_some_and(|epoch| epoch.checked_sub(1) == cursor.isr_epochs.0)
+                    .is_some_and(|epoch| epoch.checked_sub(1) == cursor.isr_partition_epoch)
                 && partition
                     .isr
                     .as_ref()
@@ -498,7 +503,8 @@ impl History {
                 && is_recent
                 && state.leader_epoch >= self.partitions[index].leader_epoch
             {
-                self.elect(index, None, leader, false, state, entry);
+                let was_follower = false;
+                self.elect(index, None, leader, was_follower, state, entry);
             }
             return;
         }
@@ -542,7 +548,7 @@ impl History {
                         .push(Election::new(index, Some(follower), None, state, entry));
                 }
                 partition.leader = None;
-                partition.leaders.push((entry.at, None));
+                partition.leaders.push((entry.time_ms, None));
             }
             _ => {}
         }
@@ -550,16 +556,15 @@ impl History {
 
     fn apply_isr(&mut self, index: usize, isr: &Ids, state: &State, entry: &Entry) {
         let partition = &mut self.partitions[index];
-        let (known_epoch, known_leader_epoch) = partition.cursor.isr_epochs;
+        let known_epoch = partition.cursor.isr_partition_epoch;
+        let known_leader_epoch = partition.cursor.isr_leader_epoch;
         let epochs = state
             .partition_epoch
             .zip(known_epoch)
             .or(state.leader_epoch.zip(known_leader_epoch));
         let is_new = epochs.is_none_or(|(line, known)| line > known);
-        partition.cursor.isr_epochs = (
-            known_epoch.max(state.partition_epoch),
-            known_leader_epoch.max(state.leader_epoch),
-        );
+        partition.cursor.isr_partition_epoch = known_epoch.max(state.partition_epoch);
+        partition.cursor.isr_leader_epoch = known_leader_epoch.max(state.leader_epoch);
         let is_commit = state.author == Author::Leader;
         let is_different = is_new && partition.isr.as_ref() != Some(isr);
         let confirmed = partition.cursor.open_proposal.take_if(|&mut open| {
@@ -617,12 +622,12 @@ impl History {
         };
         match (change.or_else(|| earlier.find(is_same)), confirmed) {
             (Some(change), _) => {
-                (self.changes[change].author, self.changes[change].leader) =
-                    (Author::Leader, state.leader);
+                self.changes[change].author = Author::Leader;
+                self.changes[change].leader = state.leader;
                 if let Some(open) = confirmed {
                     // The change replaces its proposal, which is left empty.
                     self.changes[change].offsets = std::mem::take(&mut self.changes[open].offsets);
-                    self.changes[change].proposed_at = self.changes[open].proposed_at;
+                    self.changes[change].proposed_ms = self.changes[open].proposed_ms;
                     self.changes[open].old_isr.clone_from(isr);
                 }
             }
@@ -650,8 +655,8 @@ impl History {
             .take_if(|&mut open| self.changes[open].old_isr != *isr);
         partition.cursor.changes.push(self.changes.len());
         self.changes.push(IsrChange {
-            at: entry.time(),
-            proposed_at: None,
+            time_ms: entry.time(),
+            proposed_ms: None,
             partition: index,
             leader: partition.leader,
             old_isr,
@@ -670,8 +675,8 @@ impl History {
         let partition = &mut self.partitions[index];
         let cursor = &mut partition.cursor;
         if partition.leader.replace(leader) != Some(leader) {
-            partition.leaders.push((entry.at, Some(leader)));
-            cursor.changed_at = entry.at;
+            partition.leaders.push((entry.time_ms, Some(leader)));
+            cursor.changed_ms = entry.time_ms;
         }
         let known = cursor.last_leader.replace(leader);
         let was_follower = std::mem::take(&mut cursor.followers).contains(&leader);
@@ -695,7 +700,11 @@ impl History {
             last.to.is_none_or(|to| to == leader)
                 && match (last.leader_epoch, state.leader_epoch) {
                     (Some(known), Some(line)) => known == line,
-                    _ => !was_follower && entry.at - last.at.unwrap_or(entry.at) <= SAME_EVENT_MS,
+                    _ => {
+                        !was_follower
+                            && entry.time_ms - last.time_ms.unwrap_or(entry.time_ms)
+                                <= SAME_EVENT_MS
+                    }
                 }
         };
         if let Some(last) = last.filter(is_same) {
@@ -723,9 +732,10 @@ impl Partition {
     /// Returns the previous ISR.
     fn store_isr(&mut self, isr: &Ids, entry: &Entry) -> Option<Ids> {
         self.first_isr
-            .get_or_insert_with(|| (entry.at, isr.clone()));
+            .get_or_insert_with(|| (entry.time_ms, isr.clone()));
         self.replicas.extend(isr);
-        (self.isr_time_ms, self.cursor.changed_at) = (entry.time(), entry.at);
+        self.isr_time_ms = entry.time();
+        self.cursor.changed_ms = entry.time_ms;
         self.isr.replace(isr.clone())
     }
 }

@@ -31,7 +31,7 @@ const TIME_SHAPE: &[u8] = b"[dddd-dd-dd dd:dd:dd,ddd] ";
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     /// The time of the line. Without one, it is the last time before it, or 0.
-    pub at: i64,
+    pub time_ms: i64,
     is_dated: bool,
     /// An index into [`Input::files`].
     pub file: usize,
@@ -43,7 +43,7 @@ pub(super) struct Entry {
 
 impl Entry {
     pub(crate) fn time(&self) -> Option<i64> {
-        self.is_dated.then_some(self.at)
+        self.is_dated.then_some(self.time_ms)
     }
 }
 
@@ -81,7 +81,7 @@ impl Input {
         reader
             .input
             .entries
-            .sort_by_key(|entry| (entry.at, entry.file, entry.line));
+            .sort_by_key(|entry| (entry.time_ms, entry.file, entry.line));
         Ok(Input {
             messages: reader.groups.sorted(),
             ..reader.input
@@ -92,7 +92,7 @@ impl Input {
     pub fn event_lines(&self) -> impl Iterator<Item = (i64, usize, u64)> {
         self.entries
             .iter()
-            .map(|entry| (entry.at, entry.file, entry.line))
+            .map(|entry| (entry.time_ms, entry.file, entry.line))
     }
 
     /// Returns the broker that wrote a file, if its lines name exactly one.
@@ -238,9 +238,9 @@ struct Record {
     message: String,
     /// The number of its first line.
     line: u64,
-    time: Option<i64>,
-    /// See [`Entry::at`].
-    at: i64,
+    is_dated: bool,
+    /// See [`Entry::time_ms`].
+    time_ms: i64,
     /// `None` if the line is malformed.
     events: Option<Vec<Event>>,
     exception: Option<String>,
@@ -298,7 +298,9 @@ impl Reader {
         self.input.files.push(path);
         self.input.writers.push(BTreeSet::new());
         self.prefixes.push(BTreeSet::new());
-        (self.time, self.occurrences, self.shifted) = Default::default();
+        self.time = None;
+        self.occurrences = HashMap::new();
+        self.shifted = HashMap::new();
         let (mut line, mut number, mut record) = (Vec::new(), 0, None::<Record>);
         // The last line, if it was skipped. Its time is only parsed if it is needed.
         let mut skipped = Vec::new();
@@ -352,8 +354,8 @@ impl Reader {
                     matches,
                     text,
                     line: number,
-                    time,
-                    at: self.time.unwrap_or(0),
+                    is_dated: time.is_some(),
+                    time_ms: self.time.unwrap_or(0),
                     events,
                     exception,
                 });
@@ -403,7 +405,7 @@ impl Reader {
         if self.is_forgotten(record) {
             return Some((key, 0));
         }
-        let may_repeat = record.matches.is_message || record.time.is_none();
+        let may_repeat = record.matches.is_message || !record.is_dated;
         // In one file, another prefix can mean another broker, as in the output of `docker compose logs`.
         if !may_repeat && self.occurrences.insert(hash(&record.text), 1).is_some() {
             return None;
@@ -470,7 +472,9 @@ impl Reader {
             let prefix = String::from_iter(
                 words.filter(|it| !it.starts_with(|first: char| first.is_ascii_digit())),
             );
-            self.prefixes[file].extend((!prefix.is_empty()).then_some(prefix));
+            if !prefix.is_empty() {
+                self.prefixes[file].insert(prefix);
+            }
         }
         match self.key(&record) {
             Some(key) if self.seen.contains_key(&hash(key)) => self.deferred.push((key, record)),
@@ -493,8 +497,8 @@ impl Reader {
             matches,
             text,
             line,
-            time,
-            at,
+            is_dated,
+            time_ms,
             events,
             exception,
         } = record;
@@ -502,7 +506,7 @@ impl Reader {
             self.groups.add(Message {
                 level: matches.level.map(|level| LEVELS[level]),
                 count: 1,
-                period: Period::of(time),
+                period: Period::of(is_dated.then_some(time_ms)),
                 location: format!("{}:{line}", self.input.files[file].display()),
                 brokers: writer(&text).into_iter().collect(),
                 text: message,
@@ -512,12 +516,12 @@ impl Reader {
             });
         }
         let events = events.unwrap_or_default();
-        self.input.lines_without_time += u64::from(time.is_none() && !events.is_empty());
+        self.input.lines_without_time += u64::from(!is_dated && !events.is_empty());
         self.input
             .entries
             .extend(events.into_iter().map(|event| Entry {
-                at,
-                is_dated: time.is_some(),
+                time_ms,
+                is_dated,
                 file,
                 line,
                 pattern: matches.pattern,

@@ -62,33 +62,33 @@ pub enum Author {
 /// The committed state of a partition. A field is `None` if the line does not have it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct State {
-    pub(crate) topic_id: Option<String>,
+    pub topic_id: Option<String>,
     pub replicas: Option<Ids>,
     pub isr: Option<Ids>,
-    pub(crate) old_isr: Option<Ids>,
+    pub old_isr: Option<Ids>,
     pub leader: Option<i32>,
-    pub(crate) old_leader: Option<i32>,
-    pub(crate) leader_epoch: Option<i32>,
-    pub(crate) partition_epoch: Option<i32>,
-    pub(crate) author: Author,
+    pub old_leader: Option<i32>,
+    pub leader_epoch: Option<i32>,
+    pub partition_epoch: Option<i32>,
+    pub author: Author,
     /// The broker that becomes leader or follower, and its log end offset.
-    pub(crate) role: Option<(i32, i64)>,
-    pub(crate) is_created: bool,
+    pub role: Option<(i32, i64)>,
+    pub is_created: bool,
     /// Whether a ZooKeeper controller replaces a leader that is gone.
-    pub(crate) is_failover: bool,
+    pub is_failover: bool,
     /// Whether Kafka calls the election unclean.
-    pub(crate) is_unclean: bool,
+    pub is_unclean: bool,
 }
 
 /// One of the lines that a broker logs for a truncation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TruncationLine {
-    pub(crate) broker: Option<i32>,
-    pub(crate) from: Option<i64>,
-    pub(crate) to: i64,
-    pub(crate) high_watermark: Option<i64>,
+    pub broker: Option<i32>,
+    pub from: Option<i64>,
+    pub to: i64,
+    pub high_watermark: Option<i64>,
     /// Whether the line is also logged if the log already ends at `to`.
-    pub(crate) is_routine: bool,
+    pub is_routine: bool,
 }
 
 /// Parses the text after the first of `marks` at which `parse` succeeds.

@@ -52,9 +52,11 @@ impl Groups {
         let mut key = hash((kind, peers, wording(text), exception.map(wording)));
         let position = self.0.len();
         if position >= GROUPS_MAX && !self.0.contains_key(&key) {
-            (key, line.is_mixed) = (hash(kind), true);
+            key = hash(kind);
+            line.is_mixed = true;
         }
-        (line.text, line.exception) = (quote(text), exception.map(quote));
+        line.text = quote(text);
+        line.exception = exception.map(quote);
         let (_, group) = self.0.entry(key).or_insert((position, Message::default()));
         if group.count == 0
             || line

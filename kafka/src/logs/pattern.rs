@@ -177,7 +177,8 @@ impl Matches {
                 // The first level in a line is its own. `UNKNOWN_SERVER_ERROR` is no level.
                 Fragment::Level(index) => {
                     if !has_level && !line[..found.start()].last().is_some_and(is_in_name) {
-                        (matches.level, has_level) = (lowest(matches.level, index), true);
+                        matches.level = lowest(matches.level, index);
+                        has_level = true;
                     }
                 }
             }

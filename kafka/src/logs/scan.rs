@@ -202,7 +202,7 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
 }
 
 /// Formats milliseconds since 1970 as `2016-12-18 15:15:55.046`.
-pub fn format_time(at: i64) -> String {
-    let time = DateTime::from_timestamp_millis(at).unwrap_or_default();
+pub fn format_time(time_ms: i64) -> String {
+    let time = DateTime::from_timestamp_millis(time_ms).unwrap_or_default();
     time.format("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }

@@ -149,7 +149,7 @@ impl Summary {
             (applied > 1 || removals.clone().count() - applied > 1).then(|| Repeated {
                 partition: name(partition),
                 broker,
-                period: Period::of(removals.filter_map(|row| row.change.at)),
+                period: Period::of(removals.filter_map(|row| row.change.time_ms)),
                 counts: counts(&rows),
             })
         });
@@ -162,7 +162,7 @@ impl Summary {
                 to,
                 is_unclean,
                 count: all.len(),
-                period: Period::of(all.iter().filter_map(|election| election.at)),
+                period: Period::of(all.iter().filter_map(|election| election.time_ms)),
                 partitions: all
                     .iter()
                     .map(|election| name(election.partition))
@@ -238,7 +238,7 @@ fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
     for ((is_expansion, status), rows) in group_by(rows, kind) {
         let dated = rows
             .iter()
-            .filter_map(|row| Some((row.change.proposed_at.or(row.change.exact_time())?, row)));
+            .filter_map(|row| Some((row.change.proposed_ms.or(row.change.exact_time())?, row)));
         let mut dated = Vec::from_iter(dated);
         dated.sort_by_key(|(at, _)| *at);
         for burst in dated

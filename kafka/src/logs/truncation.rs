@@ -47,7 +47,7 @@ struct Candidate<'a> {
 
 /// A broker's log since it became a follower.
 struct Follower {
-    since: i64,
+    since_ms: i64,
     leo: i64,
     was_leader: Option<bool>,
 }
@@ -72,7 +72,7 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
                 followers.insert(
                     (name, broker),
                     Follower {
-                        since: entry.at,
+                        since_ms: entry.time_ms,
                         leo,
                         was_leader,
                     },
@@ -83,7 +83,9 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
             continue;
         };
         let recent = recent.entry((entry.file, name, line.to)).or_default();
-        recent.retain(|&index| entry.at - candidates[index].lines[0].at <= SAME_TRUNCATION_MS);
+        recent.retain(|&index| {
+            entry.time_ms - candidates[index].lines[0].time_ms <= SAME_TRUNCATION_MS
+        });
         recent.drain(..recent.len().saturating_sub(REPLICAS_MAX));
         let same = recent.iter().rfind(|&&index| {
             let Candidate {
@@ -120,10 +122,11 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
         lines.push(entry);
         if truncation.broker.is_none() {
             truncation.broker = line.broker.or(input.only_writer(entry.file));
-            let follower = (truncation.broker)
+            let follower = truncation
+                .broker
                 .and_then(|broker| followers.get_mut(&(name, broker)))
                 .filter(|follower| {
-                    entry.at - follower.since <= LEO_AGE_MS_MAX && follower.leo > line.to
+                    entry.time_ms - follower.since_ms <= LEO_AGE_MS_MAX && follower.leo > line.to
                 });
             truncation.was_leader = follower.as_ref().and_then(|follower| follower.was_leader);
             truncation.old_leo =

@@ -43,9 +43,10 @@ impl Version {
             profile,
             numbers,
         };
-        let has_controller = match version.profile.controller.has_zookeeper() {
-            true => version.is_at_least(0, 10) && !version.is_at_least(4, 0),
-            false => version.is_at_least(3, 3),
+        let has_controller = if version.profile.controller.has_zookeeper() {
+            version.is_at_least(0, 10) && !version.is_at_least(4, 0)
+        } else {
+            version.is_at_least(3, 3)
         };
         if series.is_empty() || !has_controller {
             return invalid(format!(
@@ -160,9 +161,10 @@ fn patch(given: &Path) -> Result<Vec<PathBuf>> {
         }
     }
     entries.dedup();
-    (!entries.is_empty())
-        .then_some(entries)
-        .ok_or_else(|| refuse("no classes"))
+    if entries.is_empty() {
+        return Err(refuse("no classes"));
+    }
+    Ok(entries)
 }
 
 /// Begins the last record of a complete jar.

@@ -138,8 +138,9 @@ impl Cards {
             let bits = 8 * limit.unwrap_or(UNLIMITED).min(UNLIMITED);
             format!("tc qdisc replace dev {device} root tbf rate {bits}bit {TOKEN_BUCKET}")
         };
-        self.switch.run(&shape(&format!("to{id}"), limits[0]))?;
-        card.namespace.run(&shape("card", limits[1]))
+        let [inbound, outbound] = limits;
+        self.switch.run(&shape(&format!("to{id}"), inbound))?;
+        card.namespace.run(&shape("card", outbound))
     }
 }
 

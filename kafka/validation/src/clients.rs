@@ -6,10 +6,11 @@ use std::process::Stdio;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 
 use crate::cluster::TIMEOUT;
-use crate::faults::is_admin_action;
-use crate::limits::has_throttle;
 use crate::process::{Process, redirect};
-use crate::{Cluster, Error, Plan, Result, write};
+use crate::{Cluster, Error, Result, write};
+
+/// `Clients.java` makes a key from the producer's index, followed by this many bits that count its records.
+const RECORD_NUMBER_BITS: u32 = 40;
 
 /// One line of the clients' output.
 pub(crate) struct ClientEvent<'a> {
@@ -20,7 +21,7 @@ pub(crate) struct ClientEvent<'a> {
     /// The key of a record, an offset, or a number of records.
     pub number: i64,
     /// Milliseconds since 1970.
-    pub at: i64,
+    pub time_ms: i64,
     /// The rest of the line, such as an offset or an error message.
     pub detail: &'a str,
 }
@@ -28,7 +29,7 @@ pub(crate) struct ClientEvent<'a> {
 impl ClientEvent<'_> {
     /// Returns the index of the record's producer, or `None` for a record of the warm-up.
     pub(crate) fn producer(&self) -> Option<usize> {
-        usize::try_from(self.number >> 40).ok()
+        usize::try_from(self.number >> RECORD_NUMBER_BITS).ok()
     }
 }
 
@@ -44,25 +45,11 @@ impl ClientOutput {
                 kind: fields.next()?,
                 partition: fields.next()?.parse().ok()?,
                 number: fields.next()?.parse().ok()?,
-                at: fields.next()?.parse().ok()?,
+                time_ms: fields.next()?.parse().ok()?,
                 detail: fields.next().unwrap_or_default(),
             })
         });
         events.filter(move |event| event.kind == kind)
-    }
-}
-
-/// Returns the class in the `java` folder that runs the clients of a plan.
-pub(crate) fn main_class(plan: &Plan) -> &'static str {
-    let mut faults = plan.written_faults.iter();
-    if plan.mirror.is_some() {
-        "MirrorClients"
-    } else if !plan.spec.lag.share_groups.is_empty() {
-        "ShareClients"
-    } else if has_throttle(&plan.spec) || faults.any(|fault| is_admin_action(fault.kind)) {
-        "OperatorClients"
-    } else {
-        "Clients"
     }
 }
 
@@ -91,7 +78,7 @@ impl Clients {
             }
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
-        let mut java = cluster.java(plan.controller, main_class(plan), "clients");
+        let mut java = cluster.java(plan.controller, plan.main_class(), "clients");
         redirect(java.arg("."), &cluster.folder.join("clients.out"))?;
         let mut process = Process::spawn(java.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
         let output = BufReader::new(process.child.stdout.take().expect("stdout is piped"));
@@ -139,7 +126,11 @@ impl Clients {
             }
             true
         })?;
-        is_found.then_some(()).ok_or_else(|| self.failure())
+        if is_found {
+            Ok(())
+        } else {
+            Err(self.failure())
+        }
     }
 
     fn failure(&self) -> Error {

@@ -56,16 +56,18 @@ impl<'a> Cluster<'a> {
             return Err(Error::Invalid(format!("{} is not empty", folder.display())));
         }
         write(&folder.join("log4j2.xml"), kafka.log_config)?;
-        let (ports, port_locks, proxies, processes) = Default::default();
+
         let mut cluster = Cluster {
             kafka,
             plan,
             folder: folder.to_owned(),
-            ports,
-            port_locks,
-            proxies,
-            processes,
-            cards: (plan.spec.has_shared_limits())
+            ports: BTreeMap::new(),
+            port_locks: Vec::new(),
+            proxies: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            cards: plan
+                .spec
+                .has_shared_limits()
                 .then(|| Cards::new(plan.brokers()))
                 .transpose()?,
         };
@@ -362,6 +364,9 @@ impl<'a> Cluster<'a> {
     ///
     /// # Errors
     /// If the process cannot be started, or its files cannot be deleted.
+    ///
+    /// # Panics
+    /// If no node with this id has been started.
     pub fn act(&mut self, action: Action, id: i32) -> Result<()> {
         let (monitor, process) = (self.kafka.monitor, self.process(id));
         if matches!(action, Action::Start | Action::LoseDisk) {

@@ -3,15 +3,15 @@
 use isrlab_sim::cluster::spec::{FaultKind, Node};
 use isrlab_sim::history::Findings;
 
-use crate::Plan;
 use crate::driver::Applied;
-use crate::recording::{Event, FaultStart};
+use crate::plan::{Plan, early_wait_ms};
+use crate::recording::{Action, CONTROLLER, Event, RecordedAction};
 
 /// The longest delay of a signal.
 const SIGNAL_DELAY_MAX_MS: u64 = 500;
 /// The longest time from an admin action to the controller's response.
 const RESPONSE_DELAY_MAX_MS: i64 = 1_000;
-/// The longest start of a broker. Scenarios assume 3 s.
+/// The longest start of a broker or the controller. Scenarios assume 3 s.
 const STARTUP_MAX_MS: i64 = 8_000;
 /// Before the first fault, a record may wait this much longer than twice the simulated time.
 const EXTRA_WAIT_MAX_MS: u64 = 5_000;
@@ -19,7 +19,7 @@ const EXTRA_WAIT_MAX_MS: u64 = 5_000;
 const SESSIONS_AFTER_FAULT: u64 = 2;
 
 /// Returns one message for each sign. `responses` has the index of each admin action, and the time of its response.
-/// `startups` has a broker and its start-up time for each restart.
+/// `startups` has a node and its start-up time for each restart.
 pub(crate) fn find(
     plan: &Plan,
     findings: &Findings,
@@ -47,8 +47,8 @@ pub(crate) fn find(
             found.push(format!("{} took {delay_ms} ms", fault.name));
         }
     }
-    for (broker, ms) in startups.iter().filter(|(_, ms)| *ms > STARTUP_MAX_MS) {
-        found.push(format!("broker {broker} took {ms} ms to start"));
+    for &(node, ms) in startups.iter().filter(|(_, ms)| *ms > STARTUP_MAX_MS) {
+        found.push(format!("{} took {ms} ms to start", plan.node_name(node)));
     }
     for (at_ms, event) in events {
         match *event {
@@ -67,14 +67,21 @@ pub(crate) fn find(
     found
 }
 
-/// Returns the longest wait of a delayed record before the first fault.
-pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
-    let end_ms = faults.first().map_or(u64::MAX, |fault| fault.at_ms);
-    let waits = findings.stalls.iter().map(|stall| {
-        let before_fault_ms = end_ms.saturating_sub(stall.from.as_millis());
-        stall.wait_max.as_millis().min(before_fault_ms)
-    });
-    waits.max().unwrap_or(0)
+/// Returns how long each start of the controller took. `active_ms` are the times at which it became active.
+///
+/// A start that did not finish counts until the next action on the controller, or until `end_ms`.
+pub(crate) fn controller_startups_ms(
+    actions: &[RecordedAction],
+    active_ms: &[i64],
+    end_ms: i64,
+) -> Vec<i64> {
+    let own = actions.iter().filter(|it| it.target == CONTROLLER);
+    let starts = own.clone().filter(|it| it.action == Action::Start);
+    Vec::from_iter(starts.map(|start| {
+        let times = own.clone().map(|it| &it.at_ms).chain(active_ms);
+        let until_ms = times.filter(|ms| **ms > start.at_ms).min();
+        until_ms.unwrap_or(&end_ms) - start.at_ms
+    }))
 }
 
 fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -> bool {
@@ -104,6 +111,18 @@ mod tests {
     use isrlab_sim::history::Stall;
 
     use super::*;
+
+    #[test]
+    fn a_controller_starts_until_it_is_active_or_stopped() {
+        use Action::{Kill, Start};
+        let actions = [(1, Start), (20, Kill), (21, Start), (23, Kill), (30, Start)];
+        let actions = actions.map(|(at_ms, action)| RecordedAction {
+            at_ms,
+            action,
+            target: CONTROLLER.to_owned(),
+        });
+        assert_eq!(controller_startups_ms(&actions, &[10], 50), [9, 2, 20]);
+    }
 
     #[test]
     fn only_delays_and_unplanned_fencing_disturb_a_run() {

@@ -114,18 +114,10 @@ impl Driver<'_, '_> {
     }
 
     fn act(&mut self, action: Action, id: i32) -> Result<()> {
-        let plan = self.cluster.plan;
-        let target = if id == plan.controller {
-            "controller".to_owned()
-        } else if Some(id) == plan.mirror {
-            "mirror".to_owned()
-        } else {
-            format!("broker {id}")
-        };
         self.applied.actions.push(RecordedAction {
             at_ms: self.now() as i64,
             action,
-            target,
+            target: self.cluster.plan.node_name(id),
         });
         self.cluster.act(action, id)
     }
@@ -230,10 +222,8 @@ impl Driver<'_, '_> {
     fn replace(&mut self, index: usize, at: u64, fault: &FaultSpec) -> Result<()> {
         let id = fault.broker_id().expect("the plan requires an id");
         self.applied.brokers.insert(index, id);
-        let (node, after) = (
-            self.node(id),
-            fault.restart_after.unwrap_or_default().as_millis(),
-        );
+        let node = self.node(id);
+        let after = fault.restart_after.unwrap_or_default().as_millis();
         node.is_replaced = true;
         match node.state {
             State::Stopped => node.starts_at = Some(at + after),
@@ -254,7 +244,8 @@ impl Driver<'_, '_> {
 
     fn kill(&mut self, id: i32, starts_at: Option<u64>) -> Result<()> {
         let node = self.node(id);
-        (node.state, node.starts_at) = (State::Stopped, starts_at);
+        node.state = State::Stopped;
+        node.starts_at = starts_at;
         self.act(Action::Kill, id)
     }
 

@@ -98,20 +98,28 @@ fn events(
         BrokerFenced => logged(", fenced=1,"),
         BrokerUnfenced => logged(", fenced=-1,"),
         BrokerRegistered => logged("Replayed RegisterBrokerRecord "),
-        IsrProposal => (logs.history.changes.iter())
+        IsrProposal => logs
+            .history
+            .changes
+            .iter()
             .filter(|it| it.author != isrlab_kafka::logs::Author::Controller)
-            .filter_map(|it| Some((it.proposed_at.or(it.at)?, it.replicas().next()?.0)))
+            .filter_map(|it| Some((it.proposed_ms.or(it.time_ms)?, it.replicas().next()?.0)))
             .collect(),
-        Truncation => (logs.truncations.iter())
+        Truncation => logs
+            .truncations
+            .iter()
             .filter_map(|it| it.time_ms.zip(it.broker))
             .collect(),
         BecomeLeader => (partitions.flat_map(|it| &it.leader_starts))
-            .map(|it| (it.at, it.broker))
+            .map(|it| (it.time_ms, it.broker))
             .collect(),
         // Brokers do not log appends. An acknowledgement proves one.
         Append => Vec::from_iter(seen.clients.events("ack").filter_map(|ack| {
             let mut starts = seen.metadata[ack.partition].leader_starts.iter();
-            Some((ack.at, starts.rfind(|it| it.at <= ack.at)?.broker))
+            Some((
+                ack.time_ms,
+                starts.rfind(|it| it.time_ms <= ack.time_ms)?.broker,
+            ))
         })),
         IsrShrink | IsrExpand | Election | ReassignmentCompleted => {
             let changes = partitions.flat_map(|it| it.states.array_windows());
@@ -125,7 +133,7 @@ fn events(
                         None => only_in(&old.replicas, &new.replicas),
                     },
                 };
-                Some((new.at, subject?))
+                Some((new.time_ms, subject?))
             }))
         }
     }

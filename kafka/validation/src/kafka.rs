@@ -12,7 +12,6 @@ use tempfile::TempDir;
 
 use crate::build::{all_files, files, name};
 use crate::cards::Cards;
-use crate::clients::main_class;
 use crate::{Build, Error, Monitor, Phase, Plan, Result, Version, write};
 
 const SOURCES: [(&str, &str); 5] = [
@@ -78,7 +77,7 @@ impl<'a> Kafka<'a> {
             version: build.version.clone(),
             monitor,
         };
-        kafka.compile(main_class(plan))?;
+        kafka.compile(plan.main_class())?;
         Ok(kafka)
     }
 

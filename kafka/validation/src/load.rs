@@ -3,22 +3,12 @@
 use std::ops::Range;
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::engine::SimTime;
 
-use crate::Plan;
 use crate::limits::{starts_late, throttle_rates};
+use crate::plan::{Arrival, Plan};
 
 /// The warm-up has the scenario's mean rate, but its gaps stay in this range of nanoseconds.
 const WARM_UP_GAP_NS: Range<u64> = 5_000_000..100_000_000;
-
-/// Records that an application passes to its producer.
-pub(crate) struct Arrival {
-    pub at: SimTime,
-    pub producer: usize,
-    /// Counted across all topics.
-    pub partition: usize,
-    pub records: u32,
-}
 
 impl Plan {
     /// Returns the name and the content of each client's properties file.
@@ -29,8 +19,10 @@ impl Plan {
     ) -> Vec<(String, String)> {
         let file = scenario.file();
         // The clones of a producer share its table.
-        let tables =
-            (file.producers.iter()).flat_map(|table| vec![&table.name; table.count.unwrap_or(1)]);
+        let tables = file
+            .producers
+            .iter()
+            .flat_map(|table| vec![&table.name; table.count.unwrap_or(1)]);
         let producers = tables.enumerate().map(|(index, table)| {
             let settings = file.properties_of("producer", table);
             (
@@ -55,7 +47,10 @@ impl Plan {
             (records > 0).then(|| format!(" {} {number} {records} {bytes}", topic.name))
         });
         let rates = throttle_rates(&self.spec);
-        let settings = (self.spec.brokers.iter())
+        let settings = self
+            .spec
+            .brokers
+            .iter()
             .flat_map(|broker| rates.iter().map(|rate| format!(" {} {rate}", broker.id)));
         format!(
             "producers={}\nconsumers={}\ntopic={}\nstored={}\nbroker.settings={}\n",

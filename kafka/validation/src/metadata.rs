@@ -5,10 +5,13 @@ use isrlab_sim::protocol::Offset;
 
 use crate::{Plan, number_after};
 
-/// The controller's state of one partition, from `at` on.
+/// `QuorumController` logs this when it becomes the leader of the metadata log.
+pub(crate) const BECOMES_ACTIVE: &str = "Becoming the active controller";
+
+/// The controller's state of one partition, from `time_ms` on.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartitionState {
-    pub at: i64,
+    pub time_ms: i64,
     pub leader: Option<i32>,
     pub leader_epoch: i32,
     pub replicas: Vec<i32>,
@@ -23,7 +26,7 @@ pub(crate) struct PartitionState {
 /// A broker began to lead a partition in a new epoch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeaderStart {
-    pub at: i64,
+    pub time_ms: i64,
     pub broker: i32,
     pub epoch: i32,
     /// Its log end offset; `Offset::MAX` if it is unknown.
@@ -47,7 +50,7 @@ impl PartitionMetadata {
                 ..PartitionState::default()
             }],
             leader_starts: vec![LeaderStart {
-                at: 0,
+                time_ms: 0,
                 broker: replicas[0],
                 epoch: 0,
                 offset: 0,
@@ -71,7 +74,7 @@ impl PartitionMetadata {
                 metadata.add_broker_log(&name, *node, log);
             }
         }
-        metadata.leader_starts.sort_by_key(|start| start.at);
+        metadata.leader_starts.sort_by_key(|start| start.time_ms);
         metadata.cut(until)
     }
 
@@ -87,24 +90,30 @@ impl PartitionMetadata {
             .elections
             .iter()
             .filter(|one| is_ours(one.partition) && one.to.is_some());
-        let mut times = Vec::from_iter(changes.clone().filter_map(|change| change.at));
-        times.extend(elections.clone().filter_map(|election| election.at));
+        let mut times = Vec::from_iter(changes.clone().filter_map(|change| change.time_ms));
+        times.extend(elections.clone().filter_map(|election| election.time_ms));
         times.sort_unstable();
         times.dedup();
         let mut metadata = PartitionMetadata::new(plan.replicas(partition));
-        for at in times {
+        for time_ms in times {
             let mut state = PartitionState {
-                at,
+                time_ms,
                 ..metadata.state().clone()
             };
-            if let Some(change) = changes.clone().rfind(|change| change.at == Some(at)) {
+            if let Some(change) = changes
+                .clone()
+                .rfind(|change| change.time_ms == Some(time_ms))
+            {
                 state.isr = change.new_isr.to_vec();
             }
-            if let Some(election) = elections.clone().rfind(|election| election.at == Some(at)) {
+            if let Some(election) = elections
+                .clone()
+                .rfind(|election| election.time_ms == Some(time_ms))
+            {
                 state.leader = election.to.filter(|&id| id != NO_LEADER);
                 state.leader_epoch = election.leader_epoch.unwrap_or(state.leader_epoch + 1);
                 let start = state.leader.map(|broker| LeaderStart {
-                    at,
+                    time_ms,
                     broker,
                     epoch: state.leader_epoch,
                     offset: Offset::MAX,
@@ -117,8 +126,8 @@ impl PartitionMetadata {
     }
 
     fn cut(mut self, until: i64) -> Self {
-        self.states.retain(|state| state.at < until);
-        self.leader_starts.retain(|start| start.at < until);
+        self.states.retain(|state| state.time_ms < until);
+        self.leader_starts.retain(|start| start.time_ms < until);
         self
     }
 
@@ -140,14 +149,14 @@ impl PartitionMetadata {
             let number = |field| new_value(line, field).and_then(|text| number_after(text, " "));
             // A restarted controller logs all earlier changes again.
             let epoch = number("partitionEpoch").filter(|epoch| *epoch > partition_epoch);
-            let (Some(epoch), Some(at)) = (epoch, parse_time(line, 0)) else {
+            let (Some(epoch), Some(time_ms)) = (epoch, parse_time(line, 0)) else {
                 continue;
             };
             partition_epoch = epoch;
             let old = self.state();
             let list = |field, old: &[i32]| new_value(line, field).map_or(old.to_vec(), parse_ids);
             self.states.push(PartitionState {
-                at,
+                time_ms,
                 leader: number("leader").map_or(old.leader, |id| (id >= 0).then_some(id as i32)),
                 leader_epoch: number("leaderEpoch").map_or(old.leader_epoch, |epoch| epoch as i32),
                 replicas: list("replicas", &old.replicas),
@@ -164,7 +173,7 @@ impl PartitionMetadata {
         let lines = log.lines().filter(|line| line.contains(&pattern));
         self.leader_starts.extend(lines.filter_map(|line| {
             Some(LeaderStart {
-                at: parse_time(line, 0)?,
+                time_ms: parse_time(line, 0)?,
                 broker,
                 epoch: number_after(line, " starts at leader epoch ")? as i32,
                 offset: number_after(line, " from offset ")?,
@@ -190,5 +199,5 @@ fn parse_ids(text: &str) -> Vec<i32> {
 /// Returns the parts of a KRaft controller's log in which it was active. Before each, it logs all earlier records again.
 pub(crate) fn active_periods(log: &str) -> impl Iterator<Item = &str> {
     let processes = log.split("Creating new QuorumController");
-    processes.filter_map(|it| Some(it.split_once("Becoming the active controller")?.1))
+    processes.filter_map(|it| Some(it.split_once(BECOMES_ACTIVE)?.1))
 }

@@ -12,19 +12,17 @@ use isrlab_sim::cluster::spec::{
 };
 use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{CheckerConfig, RecordEvent};
+use isrlab_sim::history::{CheckerConfig, Findings, RecordEvent};
 use isrlab_sim::protocol::client::OffsetReset;
 use serde::Serialize;
 
-use crate::disturbance::early_wait_ms;
 use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_admin_action, is_network_fault};
 use crate::limits::{
     has_share_group_or_mirror, has_throttle, has_wide_reader, is_about_capacity, starts_late,
     throttled_replicas,
 };
-use crate::load::Arrival;
 use crate::network::{custom_links, hide_socket_buffers, needs_proxies};
-use crate::recording::FaultStart;
+use crate::recording::{CONTROLLER, FaultStart};
 use crate::{Error, Result, Version};
 
 /// This key of `[settings]` is a feature level, which Kafka takes when the controller is formatted.
@@ -69,6 +67,15 @@ pub struct Plan {
     pub(crate) mirror_properties: String,
     /// The name and content of each properties file that `Clients.java` reads.
     pub(crate) client_properties: Vec<(String, String)>,
+}
+
+/// Records that an application passes to its producer.
+pub(crate) struct Arrival {
+    pub at: SimTime,
+    pub producer: usize,
+    /// Counted across all topics.
+    pub partition: usize,
+    pub records: u32,
 }
 
 /// The arrivals and the faults of a simulated run.
@@ -190,6 +197,31 @@ impl Plan {
         Ok(plan)
     }
 
+    /// Returns the class in the `java` folder that runs the clients.
+    pub(crate) fn main_class(&self) -> &'static str {
+        let mut faults = self.written_faults.iter();
+        if self.mirror.is_some() {
+            "MirrorClients"
+        } else if !self.spec.lag.share_groups.is_empty() {
+            "ShareClients"
+        } else if has_throttle(&self.spec) || faults.any(|fault| is_admin_action(fault.kind)) {
+            "OperatorClients"
+        } else {
+            "Clients"
+        }
+    }
+
+    /// Returns `controller`, `mirror`, or `broker` and the id.
+    pub(crate) fn node_name(&self, id: i32) -> String {
+        if id == self.controller {
+            CONTROLLER.to_owned()
+        } else if Some(id) == self.mirror {
+            "mirror".to_owned()
+        } else {
+            format!("broker {id}")
+        }
+    }
+
     /// Returns a name such as `orders-0`.
     pub(crate) fn partition_name(&self, partition: usize) -> String {
         let (topic, number) = self.partitions[partition];
@@ -214,6 +246,16 @@ impl Plan {
     pub(crate) fn has_zookeeper(&self) -> bool {
         self.spec.profile.controller.has_zookeeper()
     }
+}
+
+/// Returns the longest wait of a delayed record before the first fault.
+pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
+    let end_ms = faults.first().map_or(u64::MAX, |fault| fault.at_ms);
+    let waits = findings.stalls.iter().map(|stall| {
+        let before_fault_ms = end_ms.saturating_sub(stall.from.as_millis());
+        stall.wait_max.as_millis().min(before_fault_ms)
+    });
+    waits.max().unwrap_or(0)
 }
 
 /// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
@@ -358,7 +400,10 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
                 ),
                 (
                     "retention.bytes, retention.ms or a segment limit",
-                    (topic.storage.retention).is_some_and(|it| it != Retention::DEFAULT),
+                    topic
+                        .storage
+                        .retention
+                        .is_some_and(|it| it != Retention::DEFAULT),
                 ),
                 (
                     "timestamp.rules of another version",

@@ -50,8 +50,10 @@ pub struct Monitor<'a> {
 
 impl Monitor<'_> {
     pub(crate) fn check(self) -> Result<()> {
-        let goes_on = !self.stop.load(Ordering::Relaxed);
-        goes_on.then_some(()).ok_or(Error::Interrupted)
+        if self.stop.load(Ordering::Relaxed) {
+            return Err(Error::Interrupted);
+        }
+        Ok(())
     }
 
     /// Returns whether `is_done` became true in time.

@@ -64,16 +64,20 @@ impl Proxy {
                 let Ok(node) = TcpStream::connect(("127.0.0.1", server_port)) else {
                     continue;
                 };
-                let (client, node, header) = (Arc::new(client), Arc::new(node), Header::default());
-                forward(
-                    client.clone(),
-                    node.clone(),
-                    server,
-                    false,
-                    header.clone(),
-                    gate.clone(),
-                );
-                forward(node, client, server, true, header, gate.clone());
+                let client = Arc::new(client);
+                let node = Arc::new(node);
+                let client_id = ClientId::default();
+                for (from, to, is_response) in [(&client, &node, false), (&node, &client, true)] {
+                    let (from, to) = (from.clone(), to.clone());
+                    forward(
+                        from,
+                        to,
+                        server,
+                        is_response,
+                        client_id.clone(),
+                        gate.clone(),
+                    );
+                }
             }
         });
         Ok(proxy)
@@ -89,7 +93,7 @@ impl Drop for Proxy {
 }
 
 /// The client id of a connection's latest request.
-type Header = Arc<Mutex<String>>;
+type ClientId = Arc<Mutex<String>>;
 
 /// Reads in one thread and writes in another, so that the delays of messages overlap as on a real link.
 fn forward(
@@ -97,17 +101,17 @@ fn forward(
     to: Arc<TcpStream>,
     server: i32,
     is_response: bool,
-    header: Header,
+    client_id: ClientId,
     gate: Gate,
 ) {
     let (sender, in_flight) = mpsc::channel();
     spawn(move || {
         while let Ok(frame) = read_frame(&from) {
-            let mut header = header.lock().expect("no thread panics with the lock");
+            let mut client_id = client_id.lock().expect("no thread panics with the lock");
             if !is_response {
-                *header = parse_header(&frame).unwrap_or_default();
+                *client_id = parse_client_id(&frame).unwrap_or_default();
             }
-            let client = header.clone();
+            let client = client_id.clone();
             let _ = sender.send((
                 Message {
                     client,
@@ -141,7 +145,7 @@ fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
 }
 
 /// Returns the client id of a request. Its length is at byte 12, and the API key is at byte 4.
-fn parse_header(frame: &[u8]) -> Option<String> {
+fn parse_client_id(frame: &[u8]) -> Option<String> {
     let read_i16 = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
     let client = frame.get(14..14 + usize::try_from(read_i16(12)?).ok()?)?;
     // The client id of an old fetcher lacks its broker id. The first field of the fetch has it.

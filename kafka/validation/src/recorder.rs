@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use isrlab_kafka::logs::{Author, Logs, NO_LEADER, parse_time};
 use isrlab_sim::history::Findings;
 
-use crate::compare::measurements::{Delivery, Measurements};
+use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
-use crate::metadata::active_periods;
+use crate::metadata::{BECOMES_ACTIVE, active_periods};
 use crate::recording::{Event, Observed, Recording, Setup};
 use crate::{Action, Plan, disturbance, number_after};
 
@@ -25,6 +25,14 @@ pub(crate) fn recording(
     let (mut events, mut startups) = (partition_events(plan, run, logs), Vec::new());
     for (node, text) in texts {
         events.extend(broker_events(run, text));
+        if *node == plan.controller {
+            let active = lines(run, text).filter(|(_, line)| line.contains(BECOMES_ACTIVE));
+            let active_ms = Vec::from_iter(active.map(|(at_ms, _)| at_ms));
+            let end_ms = run.window.end - run.window.start;
+            for ms in disturbance::controller_startups_ms(run.actions, &active_ms, end_ms) {
+                startups.push((*node, ms));
+            }
+        }
         // A broker logs this before it first tries to register. A start that was paused does not count.
         for (at_ms, _) in lines(run, text).filter(|(_, line)| line.contains(" is now STARTING.")) {
             let last = run
@@ -38,7 +46,7 @@ pub(crate) fn recording(
     events.sort_by_key(|(at_ms, _)| *at_ms);
     let responses = run.clients.events("admin");
     let responses =
-        Vec::from_iter(responses.map(|it| (it.number as usize, it.at - run.window.start)));
+        Vec::from_iter(responses.map(|it| (it.number as usize, it.time_ms - run.window.start)));
     let files = Vec::from_iter(texts.iter().map(|(_, text)| Vec::from_iter(text.lines())));
     let places = logs
         .input
@@ -83,7 +91,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
             .iter()
             .position(|it| it.name.to_string() == name);
         for (old, new) in metadata.states.iter().zip(&metadata.states[1..]) {
-            let mut add = |event| events.push((new.at - run.window.start, event));
+            let mut add = |event| events.push((new.time_ms - run.window.start, event));
             if new.replicas != old.replicas {
                 let to = set(&new.replicas);
                 add(Event::Replicas { partition, to });
@@ -93,7 +101,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
                 let logged = history.changes.iter().filter(|it| {
                     Some(it.partition) == index && it.status.is_applied() && set(&it.new_isr) == to
                 });
-                let nearest = logged.min_by_key(|it| it.at.unwrap_or(0).abs_diff(new.at));
+                let nearest = logged.min_by_key(|it| it.time_ms.unwrap_or(0).abs_diff(new.time_ms));
                 let by_leader = nearest.is_some_and(|it| it.author == Author::Leader);
                 add(Event::Isr {
                     partition,
@@ -127,7 +135,7 @@ fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64
 
 fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measurements {
     let all = |kind| run.clients.events(kind);
-    let during = |kind| all(kind).filter(|it| run.window.contains(&it.at));
+    let during = |kind| all(kind).filter(|it| run.window.contains(&it.time_ms));
     let numbers = |kind| during(kind).map(|it| it.number);
     // Records of the warm-up and stored records have negative keys.
     let deliveries = |kind, key_min| {
@@ -135,7 +143,7 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
             during(kind)
                 .filter(|it| it.number >= key_min)
                 .map(|it| Delivery {
-                    at_ms: it.at - run.window.start,
+                    at_ms: it.time_ms - run.window.start,
                     partition: it.partition,
                     records: 1,
                 }),
@@ -164,10 +172,16 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
     // Kafka's error message gives the timestamp, and the allowed range by the broker's clock.
     let rejections = during("failed").filter_map(|it| {
         let after = |prefix| number_after(it.detail, prefix);
-        Some([after("Timestamp ")?, after("within [")?, after(", ")?])
+        Some(Rejection {
+            timestamp_ms: after("Timestamp ")?,
+            earliest_ms: after("within [")?,
+            latest_ms: after(", ")?,
+        })
     });
-    let progress =
-        all("progress").filter_map(|it| Some((it.partition, [it.number, it.detail.parse().ok()?])));
+    let progress = all("progress").filter_map(|it| {
+        let (processed, lag) = (it.number, it.detail.parse().ok()?);
+        Some((it.partition, Progress { processed, lag }))
+    });
     Measurements {
         warm_up_ms: 0,
         acks: deliveries("ack", 0),
@@ -181,7 +195,9 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
             .collect(),
         polls: numbers("delivery").collect(),
         progress: progress.collect(),
-        copies: [copies, copies - distinct, unchanged].map(|it| it as u64),
+        copies: copies as u64,
+        copies_duplicated: (copies - distinct) as u64,
+        copies_with_timestamp: unchanged as u64,
         rejections: rejections.collect(),
     }
 }

@@ -124,6 +124,9 @@ pub struct FaultStart {
     pub subject: Option<i32>,
 }
 
+/// The controller as a [`RecordedAction::target`].
+pub(crate) const CONTROLLER: &str = "controller";
+
 /// An [`Action`] that was applied during a run.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -35,7 +35,7 @@ impl Steps {
     fn of(run: &RealRun) -> Steps {
         let mut steps = Steps::default();
         for (partition, [old, new]) in changes(run) {
-            let at_ms = new.at - run.start_ms;
+            let at_ms = new.time_ms - run.start_ms;
             let elected = new.leader.filter(|_| new.leader != old.leader);
             steps.add(partition, at_ms, [&old.isr, &new.isr], elected);
         }
@@ -184,13 +184,11 @@ impl<'a> Trigger<'a> {
             ("the trigger never occurred", missed),
             ("the run cannot show the simulated violation", untested),
         ] {
-            let check = Check::new(
-                CheckKind::Completion,
-                name,
-                Status::Undecided,
-                reasons.join("; "),
-            );
-            record.checks.extend((!reasons.is_empty()).then_some(check));
+            if !reasons.is_empty() {
+                let evidence = reasons.join("; ");
+                let check = Check::new(CheckKind::Completion, name, Status::Undecided, evidence);
+                record.checks.push(check);
+            }
         }
         record
     }
@@ -259,7 +257,7 @@ impl<'a> Trigger<'a> {
         let last = BTreeMap::from_iter(changes.map(|it| (it.broker, it)));
         let is_live = |id| {
             last.get(id)
-                .is_some_and(|it| it.kind == Unfenced && it.at < Some(settled))
+                .is_some_and(|it| it.kind == Unfenced && it.time_ms < Some(settled))
         };
         run.exited.is_empty()
             && run.metadata.iter().map(PartitionMetadata::state).any(|it| {
@@ -333,7 +331,7 @@ fn changes(run: &RealRun) -> impl Iterator<Item = (usize, &[PartitionState; 2])>
     let partitions = run.metadata.iter().enumerate();
     partitions
         .flat_map(|(index, it)| std::iter::repeat(index).zip(it.states.array_windows()))
-        .filter(|(_, [_, new])| new.at >= run.start_ms)
+        .filter(|(_, [_, new])| new.time_ms >= run.start_ms)
 }
 
 fn applied(run: &RealRun, fault: &str) -> u64 {
@@ -370,7 +368,7 @@ mod tests {
             (38_000, vec![2, 3]),
         ] {
             let mut state = metadata.state().clone();
-            (state.at, state.leader, state.isr) = (at, Some(isr[0]), isr);
+            (state.time_ms, state.leader, state.isr) = (at, Some(isr[0]), isr);
             metadata.states.push(state);
         }
         let faults = cell.spec.faults.iter().map(|it| FaultResult {

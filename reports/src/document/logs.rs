@@ -95,7 +95,7 @@ impl<'a> View<'a> {
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
         ];
         let brokers = (history.brokers.iter())
-            .map(|change| json!({ "time_ms": change.at, "broker": change.broker, "change": change.kind.name() }));
+            .map(|change| json!({ "time_ms": change.time_ms, "broker": change.broker, "change": change.kind.name() }));
         Document {
             kind: "logs",
             name: "logs".to_owned(),
@@ -470,7 +470,7 @@ impl<'a> View<'a> {
                         .map(|(kind, times)| format!("{kind} {times}× earlier"));
                     let last = last
                         .iter()
-                        .map(|change| format!("{}\u{a0}{}", change.kind, self.time(change.at)));
+                        .map(|change| format!("{}\u{a0}{}", change.kind, self.time(change.time_ms)));
                     earlier.chain(last).join(", ")
                 });
         })

@@ -45,7 +45,7 @@ pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static 
                 "by": it.author,
                 "status": it.status,
             });
-            add(it.at, name(it.partition), "isr", fields);
+            add(it.time_ms, name(it.partition), "isr", fields);
         }
     }
     for it in &history.elections {
@@ -57,14 +57,14 @@ pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static 
             "partition_epoch": it.partition_epoch,
             "unclean": it.is_unclean.then_some(true),
         });
-        add(it.at, name(it.partition), "election", fields);
+        add(it.time_ms, name(it.partition), "election", fields);
     }
     for it in &logs.truncations {
         add(it.time_ms, Some(&it.partition), "truncation", json!(it));
     }
     for it in &history.brokers {
         let fields = json!({ "broker": it.broker, "kind": it.kind });
-        add(it.at, None, "broker", fields);
+        add(it.time_ms, None, "broker", fields);
     }
     changes.sort_by_key(|change| change.0);
     changes
@@ -84,7 +84,7 @@ pub(crate) fn partitions(logs: &Logs) -> (Vec<Vec<i32>>, Vec<PartitionHistory>) 
         };
         let mut isrs = Vec::from_iter(it.first_isr.iter().map(|it| (time(it.0), &it.1)));
         for change in applied.get(&index).into_iter().flatten() {
-            let at = change.at.map(time);
+            let at = change.time_ms.map(time);
             isrs.extend(at.zip(Some(&change.new_isr)));
             change.replicas().for_each(|it| history.count(at, it.1));
         }

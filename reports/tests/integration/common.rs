@@ -307,7 +307,7 @@ pub(crate) fn summary() -> RunSummary {
         flaps: 1,
         first_shrink: Some(SimTime::from_nanos(20_000_000_001)),
         last_isr_change: Some(SimTime::from_millis(20_030)),
-        max_lag_messages: 2_000,
+        lag_messages_max: 2_000,
         requests: 2,
         requests_acked: 2,
         records_appended: 2_000,

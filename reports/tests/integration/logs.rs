@@ -227,7 +227,7 @@ fn without_a_controller_a_removal_is_only_proposed() {
 #[test]
 fn a_lost_partition_has_truncations_below_the_high_watermark() {
     let logs = Logs::read(&["tests/logs/removed-replica".into()]).unwrap();
-    assert_eq!(logs.history.elections[1].at, Some(1_798_201_880_244));
+    assert_eq!(logs.history.elections[1].time_ms, Some(1_798_201_880_244));
     assert!(
         facts(&logs).contains("cut:2:100 cut:3:100"),
         "{}",
@@ -413,7 +413,7 @@ fn lines_without_times_are_counted_but_not_timed() {
 #[test]
 fn whatever_collectors_put_around_a_line_does_not_matter() {
     let line = "[2022-03-12 18:10:07,139] INFO [Partition my.topic-a-43 broker=3] Shrinking ISR from 3,1 to 3";
-    let at = read(line).history.changes[0].at;
+    let at = read(line).history.changes[0].time_ms;
     for wrapped in [
         format!("2022-03-12T17:10:07.139999Z stdout F {line} (kafka.cluster.Partition)"),
         format!(
@@ -431,7 +431,7 @@ fn whatever_collectors_put_around_a_line_does_not_matter() {
             ("-1:Written", 0),
             "{wrapped}"
         );
-        assert_eq!(logs.history.changes[0].at, at, "{wrapped}");
+        assert_eq!(logs.history.changes[0].time_ms, at, "{wrapped}");
     }
 }
 

@@ -194,9 +194,9 @@ fn a_move_shares_the_card_of_its_leader_with_the_followers() {
     // Three connections get a third each, so the followers fall behind.
     assert!(run.last_isr_change_s > 2_000.0 / (125.0 * PAYLOAD / 3.0) * 0.95);
     assert!(
-        run.summary.max_lag_messages > 400,
+        run.summary.lag_messages_max > 400,
         "{}",
-        run.summary.max_lag_messages
+        run.summary.lag_messages_max
     );
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::event::{Event, NodeId, ShareEvent};
 use super::machine::Machine;
-use super::monitor::{Monitor, Reporter};
+use super::monitor::{Monitor, Reporter, View};
 use super::network::{Envelope, MessageId, Network, Peer};
 use super::observer::{self, Observer};
 use super::timestamps::Timestamps;
@@ -54,6 +54,22 @@ impl Environment {
         }
     }
 
+    /// Returns read access to the brokers and their environment.
+    pub(super) fn view<'a>(
+        &'a self,
+        config: &'a Config,
+        arena: &'a node::Arena,
+        brokers: &'a [node::Broker],
+    ) -> View<'a> {
+        View {
+            config,
+            history: &arena.records.history,
+            brokers,
+            machines: &self.machines,
+            network: &self.network,
+        }
+    }
+
     /// Sends a message at the time `at`.
     #[inline(always)]
     pub(crate) fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
@@ -92,10 +108,8 @@ impl Environment {
     /// Reports a message that bypasses the network. It is sent and arrives now.
     pub(crate) fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
         if self.monitor.interest.messages {
-            let (message, departs) = (
-                self.network.describe_as(u32::MAX, envelope),
-                self.scheduler.now(),
-            );
+            let message = self.network.describe_as(u32::MAX, envelope);
+            let departs = self.scheduler.now();
             observer.emit(departs, observer::Event::MessageSent { message, departs });
             observer.emit(
                 departs,
@@ -202,14 +216,12 @@ impl NodeEffects<'_> {
     /// Passes an event to the monitor, and applies its effect on the environment.
     #[inline(never)]
     fn report(&mut self, event: &node::Event<'_>) {
-        let (
-            now,
-            Environment {
-                monitor,
-                timestamps,
-                ..
-            },
-        ) = (self.now(), &mut *self.environment);
+        let now = self.now();
+        let Environment {
+            monitor,
+            timestamps,
+            ..
+        } = &mut *self.environment;
         let broker = if let NodeId::Broker(broker) = self.node {
             broker
         } else {

@@ -352,7 +352,8 @@ impl QuietRises {
     }
 
     pub(crate) fn plus(mut self, other: Self) -> Self {
-        (self.count, self.max) = (self.count + other.count, self.max.max(other.max));
+        self.count += other.count;
+        self.max = self.max.max(other.max);
         self
     }
 }

@@ -8,7 +8,7 @@ use super::arrivals::ArrivalSchedule;
 use super::environment::Environment;
 use super::event::Event;
 use super::network::Envelope;
-use super::observer::Observer;
+use super::observer::{self, Observer};
 use super::spec::{ClusterSpec, Partitioner};
 use crate::engine::{self, SimTime, Streams};
 use crate::history::{Batch, DELAY_THRESHOLD, Evidence, RecordEvent, Stream};
@@ -94,10 +94,8 @@ impl Producer {
         streams: &Streams,
     ) -> Self {
         let spec = &cluster.producers[producer as usize];
-        let (partitions, brokers) = (
-            cluster.partitions_written_by(producer),
-            cluster.brokers.len(),
-        );
+        let partitions = cluster.partitions_written_by(producer);
+        let brokers = cluster.brokers.len();
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
         let settings = cluster.profile.with_client_defects(spec.settings);
         Producer {
@@ -199,7 +197,8 @@ impl Producer {
     pub(crate) fn send(&mut self, to: u32, records: u32, size: u32, cx: &mut ProducerContext<'_>) {
         let latest = self.sockets.callbacks.iter().flatten().next_back();
         if records > 0 && latest.is_none_or(|it| it.error.is_none()) {
-            (self.client).append(to, records, size, &mut self.sockets.effects(cx));
+            self.client
+                .append(to, records, size, &mut self.sockets.effects(cx));
         }
     }
 
@@ -332,6 +331,11 @@ impl ClientEffects<'_, '_> {
         self.stats().requests_failed += u64::from(self.sockets.callbacks.is_none());
     }
 
+    #[inline(always)]
+    fn emit(&mut self, event: impl Into<observer::Event<'static>>) {
+        self.cx.observer.emit(self.now, event);
+    }
+
     fn stats(&mut self) -> &mut super::summary::RunSummary {
         &mut self.cx.environment.monitor.stats
     }
@@ -398,8 +402,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn leader_epoch_fell(&mut self, partition: u32) {
         let stream = self.stream(partition);
-        let event = Evidence::LeaderEpochFell { stream };
-        self.cx.observer.emit(self.now, event);
+        self.emit(Evidence::LeaderEpochFell { stream });
     }
 
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {
@@ -409,17 +412,14 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         } else {
             RecordEvent::Sent { stream, records }
         };
-        self.cx.observer.emit(self.now, event);
+        self.emit(event);
     }
 
     fn blocked(&mut self, partition: u32, records: u32) {
-        self.cx.observer.emit(
-            self.now,
-            RecordEvent::Blocked {
-                stream: self.stream(partition),
-                records,
-            },
-        );
+        self.emit(RecordEvent::Blocked {
+            stream: self.stream(partition),
+            records,
+        });
     }
 
     fn created(&mut self) {
@@ -430,13 +430,10 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.call_back(batch, None);
         self.stats().requests_acked += 1;
         self.stats().records_acked += u64::from(batch.records);
-        self.cx.observer.emit(
-            self.now,
-            RecordEvent::Acknowledged {
-                retries: batch.attempts,
-                batch: self.records(batch),
-            },
-        );
+        self.emit(RecordEvent::Acknowledged {
+            retries: batch.attempts,
+            batch: self.records(batch),
+        });
     }
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
@@ -445,15 +442,12 @@ impl ProducerEffects for ClientEffects<'_, '_> {
             error,
             ProduceError::RequestTimedOut | ProduceError::NetworkException
         );
-        self.cx.observer.emit(
-            self.now,
-            RecordEvent::AttemptFailed {
-                batch: self.records(batch),
-                is_uncertain,
-                error: Some(error),
-                age_ns: (self.now - batch.created).as_nanos(),
-            },
-        );
+        self.emit(RecordEvent::AttemptFailed {
+            batch: self.records(batch),
+            is_uncertain,
+            error: Some(error),
+            age_ns: (self.now - batch.created).as_nanos(),
+        });
     }
 
     fn retries(&mut self) {
@@ -462,22 +456,18 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
         let batch = self.records(batch);
-        let event = Evidence::Renumbered { batch };
-        self.cx.observer.emit(self.now, event);
+        self.emit(Evidence::Renumbered { batch });
     }
 
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.call_back(batch, Some(error));
         self.count_failure();
-        self.cx.observer.emit(
-            self.now,
-            RecordEvent::Failed {
-                batch: self.records(batch),
-                is_uncertain: batch.expired_in_flight,
-                error: Some(error),
-                age_ns: (self.now - batch.created).as_nanos(),
-            },
-        );
+        self.emit(RecordEvent::Failed {
+            batch: self.records(batch),
+            is_uncertain: batch.expired_in_flight,
+            error: Some(error),
+            age_ns: (self.now - batch.created).as_nanos(),
+        });
     }
 
     fn too_large(&mut self, setting: &'static str) {
@@ -494,12 +484,9 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         }
         self.stats().requests += 1;
         self.count_failure();
-        self.cx.observer.emit(
-            self.now,
-            RecordEvent::Refused {
-                stream: self.stream(partition),
-                records,
-            },
-        );
+        self.emit(RecordEvent::Refused {
+            stream: self.stream(partition),
+            records,
+        });
     }
 }

@@ -131,7 +131,8 @@ impl Meter {
             self.full_seconds += seconds;
             self.full = Some((self.full.map_or(first, |(first, _)| first), end));
         }
-        (self.second, self.busy_ns) = (end, 0.0);
+        self.second = end;
+        self.busy_ns = 0.0;
     }
 
     /// Returns the totals for a run that ends at `end`.

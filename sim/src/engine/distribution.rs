@@ -60,6 +60,8 @@ impl Distribution {
         }
     }
 
+    /// Checks the parameters.
+    ///
     /// # Errors
     /// If a range is empty, or if sigma is negative or not finite.
     pub fn validate(&self) -> Result<(), DistributionError> {

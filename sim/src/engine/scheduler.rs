@@ -178,7 +178,8 @@ impl<E: Default> Wheel<E> {
         if *occupied & 1 << digit == 0 {
             *occupied |= 1 << digit;
             self.levels |= 1 << level;
-            (bucket.first, bucket.earliest) = (index, at);
+            bucket.first = index;
+            bucket.earliest = at;
         } else {
             self.entries[bucket.last as usize].next = index;
             bucket.earliest = bucket.earliest.min(at);
@@ -209,7 +210,8 @@ impl<E: Default> Wheel<E> {
             }
             let (mut done, mut next) = (due, self.entries[due as usize].next);
             while done != bucket.last {
-                (done, next) = (next, self.lower(next));
+                done = next;
+                next = self.lower(next);
             }
             self.earliest = self.first_bucket().map_or(SimTime::MAX, |it| it.0.earliest);
         }

@@ -1,7 +1,4 @@
 //! The events about records, and the evidence for the history checker.
-//!
-//! A span is a range of offsets within one term. A term is the run of records that one leader
-//! appended in one epoch; see [`crate::protocol::log`].
 
 use serde::Serialize;
 

@@ -240,10 +240,8 @@ impl Findings {
             .rfind(|existing| key(existing) == key(&violation))
         {
             Some(existing) => {
-                (existing.at, existing.records) = (
-                    existing.at.min(violation.at),
-                    existing.records + violation.records,
-                )
+                existing.at = existing.at.min(violation.at);
+                existing.records += violation.records;
             }
             None => self.violations.push(violation),
         }

@@ -108,7 +108,8 @@ impl LatencyRecorder {
                 buckets.for_each(|(sum, records)| *sum += records);
             }
             sum.sum_ns += one.sum_ns;
-            (sum.min_ns, sum.max_ns) = (sum.min_ns.min(one.min_ns), sum.max_ns.max(one.max_ns));
+            sum.min_ns = sum.min_ns.min(one.min_ns);
+            sum.max_ns = sum.max_ns.max(one.max_ns);
         }
         sum
     }
@@ -119,7 +120,8 @@ impl LatencyRecorder {
             return LatencyQuantiles::default();
         }
         let (min_ns, max_ns) = (self.min_ns, self.max_ns);
-        let mut buckets = (self.used_pages())
+        let mut buckets = self
+            .used_pages()
             .flat_map(|(number, page)| (number * PAGE_BUCKETS..).zip(page))
             .filter(|(_, records)| **records > 0);
         let (mut bucket, mut seen) = (0, 0);
@@ -129,7 +131,8 @@ impl LatencyRecorder {
             while seen < rank
                 && let Some((next, records)) = buckets.next()
             {
-                (bucket, seen) = (next, seen + records);
+                bucket = next;
+                seen += records;
             }
             upper_bound(bucket).clamp(min_ns, max_ns)
         };

@@ -1,7 +1,4 @@
 //! Logs as ranges of records.
-//!
-//! A span is a range of offsets within one term. A term is the run of records that one leader
-//! appended in one epoch; see [`crate::protocol::log`].
 
 use crate::protocol::Offset;
 pub use crate::protocol::log::Span;

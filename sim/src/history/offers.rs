@@ -93,7 +93,8 @@ impl Offers {
             && last.records < u32::MAX
             && elapsed == interval * u64::from(last.records)
         {
-            (self.last.interval, self.last.records) = (interval, last.records + 1);
+            self.last.interval = interval;
+            self.last.records = last.records + 1;
             return;
         }
         if last.records > 0 {

@@ -1,7 +1,4 @@
-//! The records that one consumer has read from one partition.
-//!
-//! A span is a range of offsets within one term. A term is the run of records that one leader
-//! appended in one epoch; see [`crate::protocol::log`].
+//! The records that one consumer has read from one partition. Mirrors and retention use the same set.
 
 use super::Span;
 use crate::protocol::Offset;
@@ -20,11 +17,9 @@ impl Reader {
     /// Records a read of `span`. Returns how many of its records the consumer had read before.
     #[inline]
     pub(crate) fn read(&mut self, span: Span) -> u64 {
-        self.start = if self.spans.is_empty() {
-            span.start
-        } else {
-            self.start
-        };
+        if self.spans.is_empty() {
+            self.start = span.start;
+        }
         self.position = span.end;
         let first = self
             .spans
@@ -33,10 +28,8 @@ impl Reader {
         let (mut merged, mut again, mut count) = (span, 0, 0);
         for &existing in self.spans[first..].iter().take_while(touches) {
             again += existing.intersect(span).map_or(0, Span::records);
-            (merged.start, merged.end) = (
-                merged.start.min(existing.start),
-                merged.end.max(existing.end),
-            );
+            merged.start = merged.start.min(existing.start);
+            merged.end = merged.end.max(existing.end);
             count += 1;
         }
         match &mut self.spans[first..first + count] {

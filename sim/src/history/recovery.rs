@@ -100,7 +100,8 @@ impl RecoveryCheck {
             .reassigning_since
             .or(Some(at))
             .filter(|_| is_reassigning);
-        (health.caught_up_at, health.refused_at) = (None, None);
+        health.caught_up_at = None;
+        health.refused_at = None;
         health.stalled_by = health.stalled_by.filter(|cause| match cause {
             // A halted broker stays down, although its partitions look healthy until its session ends.
             Cause::Defect(Defect::Kafka3410) => true,

@@ -175,9 +175,10 @@ impl StreamHistory {
             is_retry,
             is_duplicate,
             is_out_of_order: is_out_of_order && !is_duplicate,
-            defect: match is_duplicate || is_out_of_order {
-                true => self.defect(batch, is_duplicate, log),
-                false => None,
+            defect: if is_duplicate || is_out_of_order {
+                self.defect(batch, is_duplicate, log)
+            } else {
+                None
             },
         }
     }

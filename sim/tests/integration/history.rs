@@ -458,7 +458,7 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
             script.now = at_ms(time_ms);
             script.event(event);
         }
-        script.checker.was_at_capacity(0, at_capacity_ms.map(at_ms));
+        script.checker.set_at_capacity(0, at_capacity_ms.map(at_ms));
         script.checker.finish(at_ms(100_000)).recovery
     };
     let early = [(10_000, false), (50_000, false), (99_000, true)];
@@ -492,7 +492,7 @@ fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
         if status.is_offline {
             script.event(Evidence::Throttled { partition: 0 });
         }
-        script.checker.was_at_capacity(0, Some(at_ms(99_000)));
+        script.checker.set_at_capacity(0, Some(at_ms(99_000)));
         script.checker.finish(at_ms(100_000)).recovery
     };
     let moving = Status {

@@ -43,18 +43,23 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
     let (mut times, mut ignored) = (Times::default(), Times::default());
     let (mut epoch_max, mut under_replicated_ms) = (0, 0);
     let mut fenced = BTreeSet::new();
-    for &(at, ref event) in events {
-        let times = if at < warm_up_ms {
+    for &(at_ms, ref event) in events {
+        let times = if at_ms < warm_up_ms {
             &mut ignored
         } else {
             &mut times
         };
         match *event {
             // Kafka 4 fences a stopped broker again when its session ends, which changes nothing.
-            Event::Fenced(broker) => times.fenced.extend(fenced.insert(broker).then_some(at)),
+            Event::Fenced(broker) => {
+                let is_new = fenced.insert(broker);
+                if is_new {
+                    times.fenced.push(at_ms);
+                }
+            }
             Event::Unfenced(broker) => {
                 fenced.remove(&broker);
-                times.unfenced.push(at);
+                times.unfenced.push(at_ms);
             }
             Event::Isr {
                 partition,
@@ -68,13 +73,17 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
                     ..
                 } = &mut partitions[partition];
                 for &broker in isr.difference(to) {
-                    removed.extend((at >= warm_up_ms).then_some(broker));
-                    times.shrinks.push(at);
-                    times.shrinks_by_leader.extend(by_leader.then_some(at));
+                    if at_ms >= warm_up_ms {
+                        removed.insert(broker);
+                    }
+                    times.shrinks.push(at_ms);
+                    if by_leader {
+                        times.shrinks_by_leader.push(at_ms);
+                    }
                 }
-                times.expands.extend(to.difference(isr).map(|_| at));
+                times.expands.extend(to.difference(isr).map(|_| at_ms));
                 // A period counts until the end of the run, and its last change takes back the rest.
-                let rest_ms = spec.duration.as_millis() as i64 - at.max(warm_up_ms);
+                let rest_ms = spec.duration.as_millis() as i64 - at_ms.max(warm_up_ms);
                 under_replicated_ms +=
                     rest_ms * (i64::from(to != replicas) - i64::from(isr != replicas));
                 isr.clone_from(to);
@@ -85,7 +94,7 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
                 epoch,
             } => {
                 partitions[partition].leaders.push(to);
-                times.elections.push(at);
+                times.elections.push(at_ms);
                 epoch_max = epoch.max(epoch_max);
             }
             Event::Replicas { partition, ref to } => partitions[partition].replicas.clone_from(to),

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_sim::cluster::spec::ClusterSpec;
-use isrlab_sim::history::Findings;
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{Findings, Stall};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use serde_json::Value;
@@ -31,6 +32,19 @@ pub(crate) struct Delivery {
     pub records: u64,
 }
 
+/// The last state of a mirror or share group in one partition, in records.
+pub(crate) struct Progress {
+    pub processed: i64,
+    pub lag: i64,
+}
+
+/// A timestamp that a leader rejected, and the range that it allowed.
+pub(crate) struct Rejection {
+    pub timestamp_ms: i64,
+    pub earliest_ms: i64,
+    pub latest_ms: i64,
+}
+
 /// The raw measurements of one run. Lists are in order of time.
 #[derive(Default)]
 pub(crate) struct Measurements {
@@ -48,12 +62,14 @@ pub(crate) struct Measurements {
     pub start_offsets: Vec<i64>,
     /// The number of records in each poll of a share group that returned any.
     pub polls: Vec<i64>,
-    /// The processed records and the last lag of each partition, if a mirror or share group reads several.
-    pub progress: BTreeMap<usize, [i64; 2]>,
-    /// The records in a mirror's target, those that are duplicates, and those with the timestamp of their original.
-    pub copies: [u64; 3],
-    /// Each rejected timestamp, and the lowest and highest allowed one.
-    pub rejections: Vec<[i64; 3]>,
+    /// By partition, if a mirror or share group reads several.
+    pub progress: BTreeMap<usize, Progress>,
+    /// The records in a mirror's target.
+    pub copies: u64,
+    pub copies_duplicated: u64,
+    /// The copies that have the timestamp of their original.
+    pub copies_with_timestamp: u64,
+    pub rejections: Vec<Rejection>,
 }
 
 impl Measurements {
@@ -98,7 +114,7 @@ impl Measurements {
         set("produce_wait_ms_max", findings.wait_max.as_millis().into());
         set("retried_errors", list(&self.errors, ", ").into());
         set("exited_nodes", list(&self.exited, ",").into());
-        self.end_open_gaps(spec, findings);
+        self.close_open_gaps(&findings.stalls, SimTime::ZERO + spec.duration);
         let gaps = longest_gaps(&self.acks, None);
         set("ack_gap_ms_worst", gaps.last().copied().into());
         if gaps.len() > 1 {
@@ -127,7 +143,7 @@ impl Measurements {
         );
 
         // These are distances between timestamps. They get no margin of 1 s, so their names lack the unit.
-        let nearest = |distance: fn(&[i64; 3]) -> i64| {
+        let nearest = |distance: fn(&Rejection) -> i64| {
             self.rejections
                 .iter()
                 .map(distance)
@@ -136,45 +152,50 @@ impl Measurements {
         };
         set(
             "timestamp_too_old_min",
-            nearest(|[at, from, _]| from.saturating_sub(*at)).into(),
+            nearest(|it| it.earliest_ms.saturating_sub(it.timestamp_ms)).into(),
         );
         set(
             "timestamp_too_new_min",
-            nearest(|[at, _, to]| at.saturating_sub(*to)).into(),
+            nearest(|it| it.timestamp_ms.saturating_sub(it.latest_ms)).into(),
         );
         self.add_reader(spec, set);
         values
     }
 
-    /// Adds an empty delivery at the end of each partition's last stall, so that an outage counts even if it never ends.
-    fn end_open_gaps(&mut self, spec: &ClusterSpec, findings: &Findings) {
-        let mut ends = BTreeMap::new();
-        for stall in &findings.stalls {
-            let until_ms = stall.until.as_millis().min(spec.duration.as_millis());
-            ends.insert(stall.partition, until_ms as i64 - self.warm_up_ms);
-        }
-        ends.retain(|partition, _| self.acks.iter().any(|it| it.partition == *partition));
-        self.acks
-            .extend(ends.into_iter().map(|(partition, at_ms)| Delivery {
-                at_ms,
+    /// Adds empty deliveries, so that the waits before a partition's first acknowledgement and after its last count as gaps.
+    fn close_open_gaps(&mut self, stalls: &[Stall], end: SimTime) {
+        for stalls in stalls.chunk_by(|one, other| one.partition == other.partition) {
+            let partition = stalls[0].partition;
+            let empty = |at: SimTime| Delivery {
+                at_ms: (at.min(end).as_millis() as i64 - self.warm_up_ms).max(0),
                 partition,
                 records: 0,
-            }));
+            };
+            let Some(first) = stalls.iter().find(|it| empty(it.until).at_ms > 0) else {
+                continue;
+            };
+            let start = empty(first.from);
+            let first_ack = self.acks.iter().find(|it| it.partition == partition);
+            if first_ack.is_none_or(|ack| start.at_ms < ack.at_ms) {
+                self.acks.insert(0, start);
+            }
+            self.acks.push(empty(stalls[stalls.len() - 1].until));
+        }
     }
 
     /// Adds the values of a mirror or a share group.
     fn add_reader(&mut self, spec: &ClusterSpec, mut set: impl FnMut(&str, Value)) {
         if has_wide_reader(spec) {
-            let column = |index: usize| self.progress.values().map(move |row| row[index]);
-            set("processed", column(0).sum::<i64>().into());
-            set("processed_partition_min", column(0).min().into());
-            set("processed_partition_max", column(0).max().into());
-            set("lag_at_end", column(1).sum::<i64>().into());
+            let processed = || self.progress.values().map(|it| it.processed);
+            let lags = self.progress.values().map(|it| it.lag);
+            set("processed", processed().sum::<i64>().into());
+            set("processed_partition_min", processed().min().into());
+            set("processed_partition_max", processed().max().into());
+            set("lag_at_end", lags.sum::<i64>().into());
         } else if !spec.lag.mirrors.is_empty() {
-            let [all, duplicated, with_timestamp] = self.copies;
-            set("mirror_records", all.into());
-            set("mirror_records_duplicated", duplicated.into());
-            set("mirror_timestamps_kept", with_timestamp.into());
+            set("mirror_records", self.copies.into());
+            set("mirror_records_duplicated", self.copies_duplicated.into());
+            set("mirror_timestamps_kept", self.copies_with_timestamp.into());
             // A single sample may fall within a burst of records.
             let settled = self.lags.chunk_by(i64::eq).filter_map(|it| it.get(1));
             set("mirror_lags_flushed", list(settled, ", ").into());
@@ -206,4 +227,37 @@ fn longest_gaps(deliveries: &[Delivery], start_ms: Option<i64>) -> Vec<i64> {
     let mut gaps = Vec::from_iter(partitions.values().map(|(_, longest)| *longest));
     gaps.sort_unstable();
     gaps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_before_the_first_and_after_the_last_acknowledgement_are_gaps() {
+        let gaps = |acks_ms: &[i64], stall_ms: [u64; 2]| {
+            let mut measured = Measurements::default();
+            for &at_ms in acks_ms {
+                measured.acks.push(Delivery {
+                    at_ms,
+                    partition: 0,
+                    records: 1,
+                });
+            }
+            let [from, until] = stall_ms.map(SimTime::from_millis);
+            let stall = Stall {
+                partition: 0,
+                from,
+                until,
+                wait_max: until - from,
+                was_blocked: false,
+            };
+            measured.close_open_gaps(&[stall], SimTime::from_secs(10));
+            longest_gaps(&measured.acks, None)
+        };
+        assert_eq!(gaps(&[7_000, 7_100], [2_000, 7_000]), [5_000]);
+        assert_eq!(gaps(&[1_000, 7_000], [2_000, 7_000]), [6_000]);
+        assert_eq!(gaps(&[1_000], [2_000, 11_000]), [9_000]);
+        assert_eq!(gaps(&[], [2_000, 10_000]), [8_000]);
+    }
 }

@@ -15,7 +15,7 @@ use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::LagRule;
 
 use super::events;
-use super::measurements::{Delivery, Measurements};
+use super::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::limits::{has_share_group_or_mirror, has_wide_reader};
 use crate::recording::{self, Observed, Values};
 use crate::{Error, Result};
@@ -46,7 +46,7 @@ pub(super) fn run(
     };
     run.measured.warm_up_ms = warm_up_ms;
     // Lags are only reported with samples, and the last sample has the final replicas.
-    let interval = has_share_group_or_mirror(spec).then_some(spec.lag.watch_interval);
+    let interval = has_share_group_or_mirror(spec).then_some(spec.lag.sample_interval);
     let options = RunOptions {
         sample_every: interval.or(Some(spec.duration)),
     };
@@ -56,7 +56,7 @@ pub(super) fn run(
     if spec.producers.iter().all(|it| it.settings.retries == 0) {
         run.measured.errors.clear();
     }
-    run.measured.copies[1] = summary.history.mirrors.duplicated;
+    run.measured.copies_duplicated = summary.history.mirrors.duplicated;
     let mut values = run.measured.values(spec, &summary.history);
     // Only older recorders measured these.
     values.insert("records_truncated".into(), summary.records_truncated.into());
@@ -140,8 +140,12 @@ impl Observer for Collector {
             }
             Event::Lag(sample) if self.has_wide_reader => {
                 let lag = self.mirror.map(|_| sample.truth).or(sample.reported);
-                let row = lag.map(|lag| [sample.processed as i64, lag]);
-                measured.progress.extend(sample.partition.zip(row));
+                if let Some((partition, lag)) = sample.partition.zip(lag) {
+                    let processed = sample.processed as i64;
+                    measured
+                        .progress
+                        .insert(partition, Progress { processed, lag });
+                }
             }
             Event::Lag(sample) if sample.reported.is_some() && sample.end_age_ms.is_some() => {
                 if let LagParts::Share {
@@ -162,8 +166,8 @@ impl Observer for Collector {
                         if check.partition == 0 {
                             self.source_timestamps.insert(timestamp);
                         } else {
-                            measured.copies[0] += 1;
-                            measured.copies[2] +=
+                            measured.copies += 1;
+                            measured.copies_with_timestamp +=
                                 u64::from(self.source_timestamps.contains(&timestamp));
                         }
                     }
@@ -171,8 +175,11 @@ impl Observer for Collector {
                 // A batch of several records can be rejected because of another one.
                 (BatchOutcome::Rejected(_), [record]) => {
                     let allowed = check.policy.allowed(check.broker_clock);
-                    let times = [record.timestamp, allowed.from, allowed.to];
-                    measured.rejections.push(times.map(TimeMs::as_millis));
+                    measured.rejections.push(Rejection {
+                        timestamp_ms: record.timestamp.as_millis(),
+                        earliest_ms: allowed.from.as_millis(),
+                        latest_ms: allowed.to.as_millis(),
+                    });
                 }
                 _ => {}
             },

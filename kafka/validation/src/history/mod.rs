@@ -57,19 +57,19 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     for partition in 0..run.metadata.len() {
         events.extend(PartitionHistory::new(plan, run, partition).into_events());
     }
-    events.retain(|(at, _)| *at <= end);
-    events.sort_by_key(|(at, _)| *at);
-    let time = |at: i64| SimTime::from_millis((at - start).max(0) as u64);
+    events.retain(|(time_ms, _)| *time_ms <= end);
+    events.sort_by_key(|(time_ms, _)| *time_ms);
+    let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
     let mut checker = HistoryChecker::new(plan.checker.clone());
-    for (at, event) in &events {
-        checker.event(time(*at), event);
+    for (time_ms, event) in &events {
+        checker.event(time(*time_ms), event);
     }
     let mut findings = checker.finish(time(end));
     // Reads of the warm-up's records are checked, but not counted.
     let id = |it: &ClientEvent<'_>| (it.partition, it.number);
     let sent = run.clients.events("sent").filter(|it| it.number < 0);
     let warm_up = BTreeSet::from_iter(sent.map(|it| id(&it)));
-    let reads = run.clients.events("read").filter(|it| it.at < end);
+    let reads = run.clients.events("read").filter(|it| it.time_ms < end);
     let uncounted = reads.filter(|it| warm_up.contains(&id(it))).count();
     findings.reads.read = findings.reads.read.saturating_sub(uncounted as u64);
     findings
@@ -79,10 +79,8 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
 pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
     let mut table = "partition,kind,offset,key,first_offset\n".to_owned();
     for partition in 0..run.metadata.len() {
-        let (history, name) = (
-            PartitionHistory::new(plan, run, partition),
-            plan.partition_name(partition),
-        );
+        let history = PartitionHistory::new(plan, run, partition);
+        let name = plan.partition_name(partition);
         let mut firsts = BTreeMap::new();
         for (offset, key) in (0..).zip(history.last_leader_log(&history.final_keys())) {
             let first: Offset = *firsts.entry(key).or_insert(offset);
@@ -93,7 +91,7 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
         for ack in history.client_events("ack") {
             // With acks=0 there is no offset.
             let (key, offset) = (ack.number, ack.detail.trim_start_matches("-1"));
-            let is_in_transit = offset.is_empty() && ack.at + TRANSIT_MS >= run.window.end;
+            let is_in_transit = offset.is_empty() && ack.time_ms + TRANSIT_MS >= run.window.end;
             if ack.producer().is_some() && !firsts.contains_key(&key) && !is_in_transit {
                 table += &format!("{name},lost,{offset},{key},\n");
             }
@@ -106,10 +104,10 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
 fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
     let mut events = Vec::new();
     for fault in &plan.spec.faults {
-        let at = run.window.start + fault.at.as_millis() as i64;
-        let end = at + fault.active_time().as_millis() as i64;
+        let time_ms = run.window.start + fault.at.as_millis() as i64;
+        let end = time_ms + fault.active_time().as_millis() as i64;
         events.extend([
-            (at, Evidence::DisturbanceBegan.into()),
+            (time_ms, Evidence::DisturbanceBegan.into()),
             (end, Evidence::DisturbanceEnded.into()),
         ]);
     }
@@ -124,11 +122,9 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
             let partitions = (0..)
                 .zip(&plan.partitions)
                 .filter(|(_, (other, _))| *other == topic);
-            events.extend(
-                partitions.map(|(partition, _)| {
-                    (accepted.at, Change::MinIsr { partition, value }.into())
-                }),
-            );
+            events.extend(partitions.map(|(partition, _)| {
+                (accepted.time_ms, Change::MinIsr { partition, value }.into())
+            }));
         }
     }
     for recorded in run.actions {
@@ -147,7 +143,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
 struct Record {
     batch: Batch,
     acks: Acks,
-    sent_at: i64,
+    sent_ms: i64,
     /// It was sent with acks=0, and no copy has been appended yet.
     is_in_transit: bool,
 }
@@ -155,7 +151,7 @@ struct Record {
 /// A client saw a copy.
 #[derive(Clone, Copy)]
 struct Sighting {
-    at: i64,
+    time_ms: i64,
     offset: Offset,
     key: Key,
     is_committed: bool,
@@ -240,7 +236,7 @@ impl<'a> PartitionHistory<'a> {
             });
         }
         for record in std::mem::take(&mut self.records).into_values() {
-            if record.is_in_transit && record.sent_at + TRANSIT_MS < self.now {
+            if record.is_in_transit && record.sent_ms + TRANSIT_MS < self.now {
                 self.emit(RecordEvent::Discarded {
                     batch: record.batch,
                 });
@@ -256,10 +252,12 @@ impl<'a> PartitionHistory<'a> {
 
     /// Returns the log of the last broker that led. If that log has been deleted, the longest one takes its place.
     fn last_leader_log(&self, final_keys: &BTreeMap<i32, Vec<Key>>) -> Vec<Key> {
-        let LeaderStart { at, broker, .. } = self.metadata.latest_leader();
+        let LeaderStart {
+            time_ms, broker, ..
+        } = self.metadata.latest_leader();
         let is_deleted = self
             .disk_losses()
-            .any(|(lost_at, id)| id == broker && lost_at > at)
+            .any(|(lost_at, id)| id == broker && lost_at > time_ms)
             || !self.metadata.state().replicas.contains(&broker);
         let longest = final_keys.values().max_by_key(|keys| keys.len());
         let log = if is_deleted {
@@ -281,7 +279,7 @@ impl<'a> PartitionHistory<'a> {
         let (clients, partition) = (self.run.clients, self.partition as usize);
         let events = clients.events(kind);
         events
-            .filter(|event| event.partition == partition && event.at < self.run.window.end)
+            .filter(|event| event.partition == partition && event.time_ms < self.run.window.end)
             .collect()
     }
 
@@ -302,13 +300,15 @@ impl<'a> PartitionHistory<'a> {
                     records: 1,
                 },
                 acks: self.plan.checker.producers[producer].acks,
-                sent_at: event.at,
+                sent_ms: event.time_ms,
                 is_in_transit: false,
             };
             counts[producer] += 1;
             self.records.insert(event.number, record);
-            self.events
-                .push((event.at, RecordEvent::Sent { stream, records: 1 }.into()));
+            self.events.push((
+                event.time_ms,
+                RecordEvent::Sent { stream, records: 1 }.into(),
+            ));
         }
     }
 
@@ -318,7 +318,7 @@ impl<'a> PartitionHistory<'a> {
             if let Some(&Record { batch, acks, .. }) = self.records.get(&event.number) {
                 let is_uncertain = acks != Acks::None;
                 self.events.push((
-                    event.at,
+                    event.time_ms,
                     RecordEvent::Failed {
                         batch,
                         is_uncertain,
@@ -336,13 +336,13 @@ impl<'a> PartitionHistory<'a> {
             };
             // With acks=0, a consumer can read a record before the producer's callback runs.
             record.is_in_transit = record.acks == Acks::None;
-            let at = if record.is_in_transit {
-                record.sent_at
+            let time_ms = if record.is_in_transit {
+                record.sent_ms
             } else {
-                event.at
+                event.time_ms
             };
             self.events.push((
-                at,
+                time_ms,
                 RecordEvent::Acknowledged {
                     batch: record.batch,
                     retries: 0,
@@ -352,7 +352,7 @@ impl<'a> PartitionHistory<'a> {
             // There is no offset with acks=0, nor for some retries of an idempotent producer.
             let offset = event.detail.parse().ok().filter(|offset| *offset >= 0);
             sightings.extend(offset.map(|offset| Sighting {
-                at,
+                time_ms,
                 offset,
                 key: event.number,
                 is_committed: record.acks == Acks::All,
@@ -375,9 +375,9 @@ impl<'a> PartitionHistory<'a> {
                 span: self.span(offset, event.number),
             }
             .into();
-            self.events.push((event.at, read));
+            self.events.push((event.time_ms, read));
             sightings.push(Sighting {
-                at: event.at,
+                time_ms: event.time_ms,
                 offset,
                 key: event.number,
                 is_committed: true,
@@ -393,28 +393,29 @@ impl<'a> PartitionHistory<'a> {
             leader_starts,
         } = self.metadata;
         let changes = states.iter().zip(&states[1..]);
-        let mut steps = Vec::from_iter(changes.map(|(old, new)| (new.at, Step::Changed(old, new))));
+        let mut steps =
+            Vec::from_iter(changes.map(|(old, new)| (new.time_ms, Step::Changed(old, new))));
         steps.extend(
             leader_starts
                 .iter()
-                .map(|start| (start.at, Step::Led(*start))),
+                .map(|start| (start.time_ms, Step::Led(*start))),
         );
         steps.extend(
             self.disk_losses()
-                .map(|(at, broker)| (at, Step::DiskLost(broker))),
+                .map(|(time_ms, broker)| (time_ms, Step::DiskLost(broker))),
         );
         steps.extend(
             dropped
                 .iter()
                 .map(|copy| (self.held_at(copy), Step::Written(*copy))),
         );
-        steps.sort_by_key(|(at, _)| *at);
+        steps.sort_by_key(|(time_ms, _)| *time_ms);
 
         let (mut state, mut leader) = (&states[0], leader_starts[0]);
         self.emit(Change::Election(self.election(leader.broker)));
         self.report_status(state);
-        for (at, step) in steps {
-            self.now = at;
+        for (time_ms, step) in steps {
+            self.now = time_ms;
             match step {
                 Step::Changed(old, new) => {
                     self.change(old, new);
@@ -437,7 +438,9 @@ impl<'a> PartitionHistory<'a> {
                     let followers = state.isr.iter().filter(|_| copy.is_committed);
                     // A replaced leader can still acknowledge records, but not commit them.
                     let writer = match self.last_drop(&copy) {
-                        Some([before, after]) if after.at <= at && !copy.is_committed => before,
+                        Some([before, after]) if after.time_ms <= time_ms && !copy.is_committed => {
+                            before
+                        }
                         _ => &leader,
                     };
                     for &broker in [&writer.broker].into_iter().chain(followers) {
@@ -457,15 +460,15 @@ impl<'a> PartitionHistory<'a> {
     /// Returns a time at which the leader had a dropped copy. Usually that is when a client saw it. But a response can
     /// arrive after the last leader change that could drop the copy, and then it came from the leader before.
     fn held_at(&self, copy: &Sighting) -> i64 {
-        let sent_at = self
+        let sent_ms = self
             .records
             .get(&copy.key)
-            .map_or(0, |record| record.sent_at);
+            .map_or(0, |record| record.sent_ms);
         match self.last_drop(copy) {
-            Some([before, after]) if (sent_at..=copy.at).contains(&after.at) => {
-                before.at.max(sent_at)
+            Some([before, after]) if (sent_ms..=copy.time_ms).contains(&after.time_ms) => {
+                before.time_ms.max(sent_ms)
             }
-            _ => copy.at,
+            _ => copy.time_ms,
         }
     }
 

@@ -38,7 +38,11 @@ pub(super) fn find_unread(spec: &ClusterSpec, view: &View<'_>, monitor: &mut Mon
         for (number, index) in spec.partitions_of(topic).enumerate() {
             let (_, log) = monitor.latest_leader(view, PartitionIndex(index));
             if log.high_watermark > 0 && !read.contains(&(topic, number)) {
-                (monitor.stats.lag.unread).insert(index as usize, log.high_watermark);
+                monitor
+                    .stats
+                    .lag
+                    .unread
+                    .insert(index as usize, log.high_watermark);
             }
         }
     }
@@ -62,7 +66,7 @@ struct SampleTimes {
 impl SampleTimes {
     fn of(spec: &ClusterSpec) -> Self {
         SampleTimes {
-            interval: spec.lag.watch_interval,
+            interval: spec.lag.sample_interval,
             end: spec.lag.last_sample,
         }
     }

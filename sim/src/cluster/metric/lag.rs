@@ -106,28 +106,28 @@ macro_rules! rule_metrics {
 
 /// The metrics of the true backlogs of all mirrors, or of all share groups.
 macro_rules! backlog_metrics {
-    ($of_mirrors:literal, $prefix:literal, $who:literal, $premise:expr) => {
+    ($readers:ident, $prefix:literal, $who:literal, $premise:expr) => {
         [
             metric(concat!($prefix, "_backlog_last"), Count, $premise,
-                |s| signed(s.lag.select($of_mirrors).map(|it| it.backlog.records).sum()),
+                |s| signed(s.lag.$readers().map(|it| it.backlog.records).sum()),
                 concat!("True backlog of all ", $who, "s at the end, in records.")),
             metric(concat!($prefix, "_backlog_max"), Count, $premise,
-                |s| signed(s.lag.select($of_mirrors).map(|it| it.backlog.records_max).max().unwrap_or(0)),
+                |s| signed(s.lag.$readers().map(|it| it.backlog.records_max).max().unwrap_or(0)),
                 concat!("Largest sampled backlog of one ", $who, ", in records.")),
             metric(concat!($prefix, "_backlog_growth_per_s"), PerSecond, $premise,
-                |s| total_rate(s.lag.select($of_mirrors).map(|it| it.backlog.growth_per_s())),
+                |s| total_rate(s.lag.$readers().map(|it| it.backlog.growth_per_s())),
                 concat!("Change of the backlog of all ", $who, "s at the end, in records per second; 0 without a clear trend.")),
             metric(concat!($prefix, "_backlog_gone_ms"), Milliseconds, $premise,
-                |s| gone(s.lag.select($of_mirrors)),
+                |s| gone(s.lag.$readers()),
                 concat!("Time from which every ", $who, " has only records in flight. It is a prediction if it is after the end of the run; no value if no end is in sight.")),
             metric(concat!($prefix, "_throughput_per_s"), PerSecond, $premise,
-                |s| total_rate(s.lag.select($of_mirrors).map(|it| it.backlog.throughput_per_s())),
+                |s| total_rate(s.lag.$readers().map(|it| it.backlog.throughput_per_s())),
                 concat!("Records that all ", $who, "s processed per second, each from the first to the last time that it had any.")),
             metric(concat!($prefix, "_partition_backlog_max"), Count, $premise,
-                |s| signed(partitions(s.lag.select($of_mirrors)).map(|it| it.records_max).max().unwrap_or(0)),
+                |s| signed(partitions(s.lag.$readers()).map(|it| it.records_max).max().unwrap_or(0)),
                 concat!("Largest sampled backlog of a ", $who, " in one partition, in records.")),
             metric(concat!($prefix, "_partitions_behind"), Count, $premise,
-                |s| count(partitions(s.lag.select($of_mirrors)).filter(|it| it.outlook().is_behind()).count() as u64),
+                |s| count(partitions(s.lag.$readers()).filter(|it| it.outlook().is_behind()).count() as u64),
                 concat!("Partitions in which a ", $who, " is behind at the end. Records in flight do not count.")),
         ]
     };
@@ -148,20 +148,20 @@ pub(crate) const METRICS: &[Metric] =
         MIRRORS,
         &rule_metrics!("kip-1226", "share_lag", Premise::SHARED),
         GROUPS,
-        &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
-        &backlog_metrics!(false, "share", "share group", Premise::SHARED),
+        &backlog_metrics!(mirrors, "mirror", "mirror", Premise::MIRRORED),
+        &backlog_metrics!(share_groups, "share", "share group", Premise::SHARED),
         OUTCOMES,
     ]);
 
 #[rustfmt::skip]
 const OUTCOMES: &[Metric] = &[
-    metric("mirror_tasks_failed", Count, Premise::MIRRORED, |s| count(s.lag.select(true).map(|it| tasks(it, has_failed)).sum()),
+    metric("mirror_tasks_failed", Count, Premise::MIRRORED, |s| count(s.lag.mirrors().map(|it| tasks(it, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end."),
-    metric("mirror_tasks_behind", Count, Premise::MIRRORED, |s| count(s.lag.select(true).map(tasks_behind).sum()),
+    metric("mirror_tasks_behind", Count, Premise::MIRRORED, |s| count(s.lag.mirrors().map(tasks_behind).sum()),
         "Tasks of mirrors that are behind at the end, or have failed. Records in flight do not count."),
-    metric("share_groups_behind", Count, Premise::SHARED, |s| count(s.lag.select(false).filter(|it| it.outlook().is_behind()).count() as u64),
+    metric("share_groups_behind", Count, Premise::SHARED, |s| count(s.lag.share_groups().filter(|it| it.outlook().is_behind()).count() as u64),
         "Share groups that are behind at the end. Records in flight do not count."),
-    metric("share_records_unprocessed", Count, Premise::SHARED, |s| signed(s.lag.select(false).map(ReaderSummary::dropped).sum()),
+    metric("share_records_unprocessed", Count, Premise::SHARED, |s| signed(s.lag.share_groups().map(ReaderSummary::dropped).sum()),
         "Records that share groups passed and never processed, because of the delivery limit, a deletion, a truncation or an offset reset."),
     metric("lag_records_unread", Count, Premise::LAG, |s| signed(s.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`."),
@@ -202,7 +202,10 @@ fn partitions<'a>(
 
 /// Counts the tasks of a mirror that have a partition with such an outlook.
 fn tasks(mirror: &ReaderSummary, is_counted: fn(Outlook) -> bool) -> u64 {
-    let counted = (mirror.partitions.iter()).filter(|it| is_counted(it.backlog.outlook()));
+    let counted = mirror
+        .partitions
+        .iter()
+        .filter(|it| is_counted(it.backlog.outlook()));
     BTreeSet::from_iter(counted.map(|it| it.task)).len() as u64
 }
 

@@ -149,11 +149,11 @@ impl Premise {
     };
     const MIRRORED: Premise = Premise {
         sentence: "the lag of a mirror was checked",
-        holds: |summary| summary.lag.select(true).count() > 0,
+        holds: |summary| summary.lag.mirrors().count() > 0,
     };
     const SHARED: Premise = Premise {
         sentence: "the lag of a share group was checked",
-        holds: |summary| summary.lag.select(false).count() > 0,
+        holds: |summary| summary.lag.share_groups().count() > 0,
     };
     /// The lag of a mirror or share group was sampled.
     pub const LAG: Premise = Premise {
@@ -283,7 +283,8 @@ const fn concat<const N: usize>(tables: &[&[Metric]]) -> [Metric; N] {
         let mut row = 0;
         while row < tables[table].len() {
             all[at] = tables[table][row];
-            (row, at) = (row + 1, at + 1);
+            row += 1;
+            at += 1;
         }
         table += 1;
     }
@@ -358,7 +359,7 @@ const GENERAL: &[Metric] = {
             "Total time in which a high watermark was stalled, counted from its last advance."),
         metric("hw_stalled_ms_max", Ms, P::APPENDED, |s| nanos(s.hw_stall_max_ns),
             "Longest stall of a high watermark."),
-        metric("lag_messages_max", Count, P::FETCHED, |s| Some(MetricValue::Count(s.max_lag_messages)),
+        metric("lag_messages_max", Count, P::FETCHED, |s| Some(MetricValue::Count(s.lag_messages_max)),
             "Largest follower lag seen by a leader, in records (`MaxLag`)."),
         metric("requests", Count, P::RAN, |s| count(s.requests),
             "Produce requests created by producers."),

@@ -27,9 +27,8 @@ impl Metric {
             });
         }
         let (records, value) = (summary.history.records, (self.value)(summary)?.as_f64());
-        let (stall_ns, plus) = (summary.commit_stall_max_ns, |more| {
-            count(value as u64 + more)
-        });
+        let stall_ns = summary.commit_stall_max_ns;
+        let plus = |more| count(value as u64 + more);
         let (worst, reason) = match self.name {
             // A short `delivery.timeout.ms` would otherwise hide an outage of any length.
             "produce_wait_ms_max" | "produce_stalled_ms" if records.failed > 0 => (

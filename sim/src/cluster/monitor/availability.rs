@@ -25,10 +25,9 @@ impl Monitor {
     pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
         self.backlog.readings.clear();
         if kind == BrokerChangeKind::Stopped {
-            self.partitions.iter_mut().for_each(|partition_state| {
-                partition_state.slow_leader =
-                    partition_state.slow_leader.filter(|slow| slow.0 != broker)
-            });
+            for record in &mut self.partitions {
+                record.slow_leader.take_if(|(slow, _)| *slow == broker);
+            }
         }
         if matches!(
             kind,
@@ -121,14 +120,14 @@ impl Monitor {
         partition: PartitionIndex,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let partition_state = &self.partitions[partition];
+        let record = &self.partitions[partition];
         let is_under_min_isr = |leader: &Replica| {
             leader
                 .state()
                 .is_under_min_isr(&leader.settings(view.config))
         };
         let is_slow = |host: Host| {
-            partition_state
+            record
                 .slow_leader
                 .is_some_and(|(broker, until)| broker == host.broker && now < until)
         };
@@ -139,7 +138,7 @@ impl Monitor {
             Ok(host) => {
                 return self
                     .awaited_follower(view, partition, host, now)
-                    .filter(|_| partition_state.has_acks_all);
+                    .filter(|_| record.has_acks_all);
             }
         };
         Some((reason, SimTime::MAX))
@@ -152,10 +151,8 @@ impl Monitor {
         partition: PartitionIndex,
         now: SimTime,
     ) {
-        let (state, hosts) = (
-            &self.partitions[partition],
-            &view.config.partitions[partition].hosts,
-        );
+        let state = &self.partitions[partition];
+        let hosts = &view.config.partitions[partition].hosts;
         let is_cut = |host: &Host| view.network.is_cut_from_controller(host.broker);
         let leader = self
             .reachable_leader(view, partition)
@@ -180,22 +177,16 @@ impl Monitor {
         leader: Host,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let (config, broker, clock) = (
-            &view.config.partitions[partition],
-            &view.brokers[leader.broker.index()],
-            clock_ms(now),
-        );
-        let (state, lag_max) = (
-            broker.replica(leader.replica).state(),
-            view.config.leader.lag.time_max,
-        );
+        let config = &view.config.partitions[partition];
+        let broker = &view.brokers[leader.broker.index()];
+        let clock = clock_ms(now);
+        let state = broker.replica(leader.replica).state();
+        let lag_max = view.config.leader.lag.time_max;
         let awaited_slots =
             state.awaited(&broker.replica(leader.replica).settings(view.config), clock);
         let awaited = state.follower_slots().filter_map(|slot| {
-            let (id, follower_state) = (
-                config.hosts[slot].broker,
-                broker.follower(leader.replica, slot, view.config),
-            );
+            let id = config.hosts[slot].broker;
+            let follower_state = broker.follower(leader.replica, slot, view.config);
             // A restarted broker can fetch before it serves requests.
             let cannot_fetch = view.machines[id.index()].is_paused()
                 || !view.brokers[id.index()].is_serving()
@@ -207,23 +198,24 @@ impl Monitor {
             let is_copying = self.has_limits
                 && awaited_slots.without(state.isr()).contains(slot)
                 && (0..state.high_watermark()).contains(&follower_state.log_end_offset);
-            let ends = match state.isr().contains(slot) {
-                true => Some(SimTime::MAX),
-                false => awaited_slots.contains(slot).then(|| {
+            let ends = if state.isr().contains(slot) {
+                Some(SimTime::MAX)
+            } else {
+                awaited_slots.contains(slot).then(|| {
                     SimTime::from_millis(
                         now.as_millis()
                             + (lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
                                 .as_millis()
                                 .max(0) as u64,
                     )
-                }),
+                })
             };
-            let resumes = match cannot_fetch || is_copying {
-                true => SimTime::MAX,
-                false => view
-                    .replica(partition, slot)
+            let resumes = if cannot_fetch || is_copying {
+                SimTime::MAX
+            } else {
+                view.replica(partition, slot)
                     .backoff_until()
-                    .filter(|&at| now < at)?,
+                    .filter(|&at| now < at)?
             };
             Some((
                 Unavailability::WaitsForFollower(self.ids[id]),
@@ -243,27 +235,25 @@ impl Monitor {
             .extend(hosted.map(|replica| replica.partition()));
         for index in 0..self.changed_partitions.len() {
             let partition = self.changed_partitions[index];
-            let (current, outage) = (
-                self.outage_reason(view, partition, now),
-                self.partitions[partition].outage,
-            );
+            let current = self.outage_reason(view, partition, now);
+            let outage = self.partitions[partition].outage;
             if current != outage.map(|outage| (outage.reason, outage.ends)) {
                 self.report_outage(partition, out);
-                let partition_state = &mut self.partitions[partition];
+                let record = &mut self.partitions[partition];
                 // An outage continues if the next one begins at the time at which it ends.
                 let last = outage
                     .map(|outage| (outage.began, outage.ends.min(now)))
-                    .or(partition_state.last_outage);
+                    .or(record.last_outage);
                 let began = last
                     .filter(|&(_, ended)| ended == now)
                     .map_or(now, |(began, _)| began);
-                partition_state.outage = current.map(|(reason, ends)| Outage {
+                record.outage = current.map(|(reason, ends)| Outage {
                     began,
                     reason,
                     since: now,
                     ends,
                 });
-                partition_state.last_outage = last;
+                record.last_outage = last;
                 self.touch_availability(partition);
             }
             self.emit_min_isr(view, partition, out);
@@ -278,35 +268,33 @@ impl Monitor {
 
     /// Emits `StatusChanged` if the partition's status differs from the last one emitted.
     pub(super) fn emit_status(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
-        let (minimum, partition_state) = (
-            self.min_insync_replicas(out.config, partition),
-            &mut self.partitions[partition],
-        );
-        let missing_replicas = partition_state
+        let minimum = self.min_insync_replicas(out.config, partition);
+        let record = &mut self.partitions[partition];
+        let missing_replicas = record
             .replication_factor
-            .saturating_sub(partition_state.isr.len() as u32) as u8;
+            .saturating_sub(record.isr.len() as u32) as u8;
         // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
         let is_failure = |outage: Outage| {
             outage.ends == SimTime::MAX
                 && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
         };
-        let (adding, removing) = (partition_state.adding, partition_state.removing);
-        let outside_isr = partition_state.replicas.without(partition_state.isr);
+        let (adding, removing) = (record.adding, record.removing);
+        let outside_isr = record.replicas.without(record.isr);
         let status = Status {
             reassignment_backlog: (!adding.union(removing).is_empty())
                 .then_some(outside_isr.len() as u8),
             removes_added_replica: !adding.intersection(removing).is_empty(),
-            replication_factor: partition_state.replication_factor as u8,
+            replication_factor: record.replication_factor as u8,
             missing_replicas,
             lacks_added_replica: out.config.profile.counts_added_replicas
                 && !outside_isr.is_empty()
                 && !adding.is_empty(),
-            is_under_min_isr: (partition_state.isr.len() as u32) < minimum,
-            is_at_min_isr: partition_state.isr.len() as u32 == minimum,
-            is_offline: partition_state.leader.is_none(),
-            is_unavailable: partition_state.outage.is_some_and(is_failure),
+            is_under_min_isr: (record.isr.len() as u32) < minimum,
+            is_at_min_isr: record.isr.len() as u32 == minimum,
+            is_offline: record.leader.is_none(),
+            is_unavailable: record.outage.is_some_and(is_failure),
         };
-        let old = std::mem::replace(&mut partition_state.status, status);
+        let old = std::mem::replace(&mut record.status, status);
         if old.reassignment_backlog.is_none()
             && status.reassignment_backlog.is_some()
             && !self.backlog.has_pending_moves

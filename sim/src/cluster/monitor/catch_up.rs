@@ -87,7 +87,8 @@ impl Monitor {
         backlog.has_pending_moves = !targets.is_empty();
         backlog.due = now + backlog.interval;
         let catch_up = &mut self.stats.catch_up;
-        (catch_up.replicas, catch_up.bytes) = (replicas, bytes);
+        catch_up.replicas = replicas;
+        catch_up.bytes = bytes;
         catch_up.bytes_max = catch_up.bytes_max.max(bytes);
     }
 }

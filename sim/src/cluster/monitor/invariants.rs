@@ -54,7 +54,9 @@ impl Bounds {
                 let corners = [(low, other_high), (high, other_low), (high, other_high)];
                 let values = corners.map(|(left, right)| apply(left, right));
                 let first = Bounds::exactly(apply(low, other_low));
-                (values.iter()).fold(first, |all, &it| Bounds(all.0.min(it), all.1.max(it)))
+                values
+                    .iter()
+                    .fold(first, |all, &it| Bounds(all.0.min(it), all.1.max(it)))
             }
         }
     }
@@ -85,7 +87,7 @@ mod group {
 /// Why a partition is evaluated. Of several in one event, the last in this list is reported. An
 /// `i32` is a `broker.id`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Change {
+enum Reason {
     #[default]
     Time,
     HighWatermark,
@@ -107,13 +109,13 @@ enum Change {
     Start,
 }
 
-impl Change {
+impl Reason {
     fn groups(self) -> u8 {
         match self {
-            Change::HighWatermark | Change::Appended => group::LEADER_LOG,
-            Change::IdleFetch | Change::Fetched(_) => group::FETCH,
-            Change::Replicated(_) => group::FOLLOWER_LOG,
-            Change::Availability => group::AVAILABILITY,
+            Reason::HighWatermark | Reason::Appended => group::LEADER_LOG,
+            Reason::IdleFetch | Reason::Fetched(_) => group::FETCH,
+            Reason::Replicated(_) => group::FOLLOWER_LOG,
+            Reason::Availability => group::AVAILABILITY,
             _ => group::ALL,
         }
     }
@@ -121,25 +123,25 @@ impl Change {
     fn describe(self, faults: &[ActiveFault]) -> String {
         let name = |fault: u32| &faults[fault as usize].name;
         let event = match self {
-            Change::Time => return "as time passed".to_owned(),
-            Change::Start => return "at the start of the run".to_owned(),
-            Change::HighWatermark => "the high watermark moved".to_owned(),
-            Change::IdleFetch => "a fetch without new records".to_owned(),
-            Change::Fetched(id) => format!("the leader handled a fetch of broker {id}"),
-            Change::Replicated(id) => format!("broker {id} copied records"),
-            Change::Appended => "the leader appended records".to_owned(),
-            Change::Metadata(id) => format!("broker {id} applied a change of the partition"),
-            Change::Truncated(id) => format!("broker {id} truncated its log"),
-            Change::Resigned(id) => format!("broker {id} stopped leading"),
-            Change::BecameLeader(id) => format!("broker {id} began to lead"),
-            Change::Availability => "an outage began or ended".to_owned(),
-            Change::Isr => "the ISR or the replicas changed".to_owned(),
-            Change::MinIsr => "min.insync.replicas changed".to_owned(),
-            Change::Elected(Some(id)) => format!("the controller elected broker {id}"),
-            Change::Elected(None) => "the controller found no leader".to_owned(),
-            Change::Started(id) => format!("broker {id} started"),
-            Change::FaultEnded(fault) => format!("the fault {} ended", name(fault)),
-            Change::FaultStarted(fault) => format!("the fault {} began", name(fault)),
+            Reason::Time => return "as time passed".to_owned(),
+            Reason::Start => return "at the start of the run".to_owned(),
+            Reason::HighWatermark => "the high watermark moved".to_owned(),
+            Reason::IdleFetch => "a fetch without new records".to_owned(),
+            Reason::Fetched(id) => format!("the leader handled a fetch of broker {id}"),
+            Reason::Replicated(id) => format!("broker {id} copied records"),
+            Reason::Appended => "the leader appended records".to_owned(),
+            Reason::Metadata(id) => format!("broker {id} applied a change of the partition"),
+            Reason::Truncated(id) => format!("broker {id} truncated its log"),
+            Reason::Resigned(id) => format!("broker {id} stopped leading"),
+            Reason::BecameLeader(id) => format!("broker {id} began to lead"),
+            Reason::Availability => "an outage began or ended".to_owned(),
+            Reason::Isr => "the ISR or the replicas changed".to_owned(),
+            Reason::MinIsr => "min.insync.replicas changed".to_owned(),
+            Reason::Elected(Some(id)) => format!("the controller elected broker {id}"),
+            Reason::Elected(None) => "the controller found no leader".to_owned(),
+            Reason::Started(id) => format!("broker {id} started"),
+            Reason::FaultEnded(fault) => format!("the fault {} ended", name(fault)),
+            Reason::FaultStarted(fault) => format!("the fault {} began", name(fault)),
         };
         format!("after {event}")
     }
@@ -190,7 +192,10 @@ struct Reading<'a> {
 impl Reading<'_> {
     #[inline]
     fn truth(&self, invariant: &Invariant) -> Truth {
-        let premise = (invariant.premise.as_ref()).map_or(Bounds::TRUE, |it| self.bounds(it));
+        let premise = invariant
+            .premise
+            .as_ref()
+            .map_or(Bounds::TRUE, |it| self.bounds(it));
         if premise == Bounds::FALSE {
             return Truth::NoPremise;
         }
@@ -276,9 +281,10 @@ impl Reading<'_> {
         let bounds = self.growing(follower.caught_up_age(clock_ms(self.now)).as_millis());
         let is_idle = replica.state().isr().contains(self.slot)
             && follower.log_end_offset == replica.log().log_end_offset;
-        match self.with_idle_fetches && is_idle {
-            true => Bounds(0, bounds.1),
-            false => bounds,
+        if self.with_idle_fetches && is_idle {
+            Bounds(0, bounds.1)
+        } else {
+            bounds
         }
     }
 
@@ -371,7 +377,7 @@ fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
 }
 
 /// When and why a condition with `within` became false, by slot.
-type Failing = [Option<(SimTime, Change)>; REPLICAS_MAX];
+type Failing = [Option<(SimTime, Reason)>; REPLICAS_MAX];
 
 /// One invariant and its results so far.
 #[derive(Clone, Debug)]
@@ -409,17 +415,17 @@ impl Check {
                 Truth::Fails => {
                     self.result.is_tested = true;
                     let Some(within) = &self.invariant.within else {
-                        return self.violate(&reading, watch.change.describe(reading.faults));
+                        return self.violate(&reading, watch.reason.describe(reading.faults));
                     };
                     let earlier = previous.as_ref().and_then(|failing| failing[slot]);
-                    let (since, change) = earlier.unwrap_or((now, watch.change));
+                    let (since, reason) = earlier.unwrap_or((now, watch.reason));
                     let within = SimDuration::from_millis(reading.bounds(within).0.max(0) as u64);
                     if is_due && now >= since + within {
-                        let change = change.describe(reading.faults);
-                        let event = format!("the condition became false at {since}, {change}");
+                        let reason = reason.describe(reading.faults);
+                        let event = format!("the condition became false at {since}, {reason}");
                         return self.violate(&reading, event);
                     }
-                    self.failing[partition.index()][slot] = Some((since, change));
+                    self.failing[partition.index()][slot] = Some((since, reason));
                     watch.due = watch.due.min(since + within);
                 }
             }
@@ -462,7 +468,7 @@ impl Check {
 struct Watch {
     /// The [`group`]s that the current event has touched.
     touched: u8,
-    change: Change,
+    reason: Reason,
     due: SimTime,
     /// A fetch that skips the partition can change a result.
     watches_fetches: bool,
@@ -514,7 +520,7 @@ impl InvariantChecker {
         let never = SimTime::ZERO + spec.duration + SimDuration::from_nanos(1);
         let watch = Watch {
             touched: 0,
-            change: Change::Time,
+            reason: Reason::Time,
             due: never,
             watches_fetches: false,
         };
@@ -529,24 +535,25 @@ impl InvariantChecker {
             watching: Vec::new(),
             fetches: 0,
         });
-        checker.touch_all(Change::Start);
+        checker.touch_all(Reason::Start);
         Some(checker)
     }
 
     #[inline]
-    fn touch(&mut self, partition: PartitionIndex, change: Change) {
-        let (groups, watch) = (change.groups(), &mut self.watches[partition]);
+    fn touch(&mut self, partition: PartitionIndex, reason: Reason) {
+        let (groups, watch) = (reason.groups(), &mut self.watches[partition]);
         if groups == group::ALL || groups & self.groups != 0 {
             if watch.touched == 0 {
                 self.touched.push(partition);
             }
-            (watch.touched, watch.change) = (watch.touched | groups, watch.change.max(change));
+            watch.touched |= groups;
+            watch.reason = watch.reason.max(reason);
         }
     }
 
     /// The lowest partition is touched first, and so is reported if several fail together.
-    fn touch_all(&mut self, change: Change) {
-        (0..self.watches.len() as u32).for_each(|index| self.touch(PartitionIndex(index), change));
+    fn touch_all(&mut self, reason: Reason) {
+        (0..self.watches.len() as u32).for_each(|index| self.touch(PartitionIndex(index), reason));
     }
 
     /// Evaluates the checks that the changes of a partition affect.
@@ -559,7 +566,9 @@ impl InvariantChecker {
         is_due: bool,
     ) {
         let record = &monitor.partitions[partition];
-        let host = (record.leader).map(|slot| view.config.partitions[partition].hosts[slot]);
+        let host = record
+            .leader
+            .map(|slot| view.config.partitions[partition].hosts[slot]);
         let leader = host.map(|host| (host, view.replica_on(host)));
         let reading = Reading {
             monitor,
@@ -582,7 +591,8 @@ impl InvariantChecker {
                 check.evaluate(reading, watch, is_due);
             }
         }
-        (watch.touched, watch.change) = (0, Change::Time);
+        watch.touched = 0;
+        watch.reason = Reason::Time;
         if watch.due != before.due {
             self.queue.remove(&(before.due, partition.0));
             self.queue.insert((watch.due, partition.0));
@@ -618,10 +628,10 @@ impl Monitor {
             return;
         };
         let (id, partitions) = (self.ids[broker], &config.partitions);
-        let (partition, change) = match event {
-            Event::Appended { replica, .. } => (replica.partition(), Change::Appended),
+        let (partition, reason) = match event {
+            Event::Appended { replica, .. } => (replica.partition(), Reason::Appended),
             Event::HighWatermark { replica, from } if from != replica.log().high_watermark => {
-                (replica.partition(), Change::HighWatermark)
+                (replica.partition(), Reason::HighWatermark)
             }
             Event::FetchRead {
                 partition,
@@ -630,41 +640,41 @@ impl Monitor {
                 ..
             } => {
                 let follower = self.ids[partitions[partition].hosts[slot].broker];
-                (partition, Change::Fetched(follower))
+                (partition, Reason::Fetched(follower))
             }
-            Event::Replicated(replica, _) => (replica.partition(), Change::Replicated(id)),
+            Event::Replicated(replica, _) => (replica.partition(), Reason::Replicated(id)),
             Event::Truncated { replica, .. } | Event::Deleted(replica, ..) => {
-                (replica.partition(), Change::Truncated(id))
+                (replica.partition(), Reason::Truncated(id))
             }
-            Event::BecameLeader(replica) => (replica.partition(), Change::BecameLeader(id)),
-            Event::Resigned(replica) => (replica.partition(), Change::Resigned(id)),
-            Event::RoleChanged(partition) => (partition, Change::Metadata(id)),
-            Event::IsrWritten(replica) => (replica.partition(), Change::Isr),
-            Event::MinIsrChanged(partition, _) => (partition, Change::MinIsr),
+            Event::BecameLeader(replica) => (replica.partition(), Reason::BecameLeader(id)),
+            Event::Resigned(replica) => (replica.partition(), Reason::Resigned(id)),
+            Event::RoleChanged(partition) => (partition, Reason::Metadata(id)),
+            Event::IsrWritten(replica) => (replica.partition(), Reason::Isr),
+            Event::MinIsrChanged(partition, _) => (partition, Reason::MinIsr),
             Event::PartitionChanged {
                 partition, state, ..
             } => {
                 let slot = state
                     .leader
                     .and_then(|it| partitions[partition].slot_of(it));
-                let elected = Change::Elected(state.leader.map(|leader| self.ids[leader]));
+                let elected = Reason::Elected(state.leader.map(|leader| self.ids[leader]));
                 let is_same = slot == self.partitions[partition].leader;
-                (partition, if is_same { Change::Isr } else { elected })
+                (partition, if is_same { Reason::Isr } else { elected })
             }
             Event::Process(started, BrokerChangeKind::Started) => {
                 for fault in &mut checker.faults {
                     fault.stopped.retain(|&stopped| stopped != started);
                 }
-                return checker.touch_all(Change::Started(id));
+                return checker.touch_all(Reason::Started(id));
             }
             _ => return,
         };
-        checker.touch(partition, change);
+        checker.touch(partition, reason);
     }
 
     pub(super) fn touch_availability(&mut self, partition: PartitionIndex) {
         if let Some(checker) = &mut self.invariants {
-            checker.touch(partition, Change::Availability);
+            checker.touch(partition, Reason::Availability);
         }
     }
 
@@ -674,14 +684,14 @@ impl Monitor {
             let fault = &mut checker.faults[index as usize];
             fault.occurrences += 1;
             fault.stopped.extend(stopped);
-            checker.touch_all(Change::FaultStarted(index));
+            checker.touch_all(Reason::FaultStarted(index));
         }
     }
 
     pub(crate) fn on_fault_ended(&mut self, index: u32) {
         if let Some(checker) = &mut self.invariants {
             checker.faults[index as usize].occurrences -= 1;
-            checker.touch_all(Change::FaultEnded(index));
+            checker.touch_all(Reason::FaultEnded(index));
         }
     }
 
@@ -693,7 +703,7 @@ impl Monitor {
                 std::mem::replace(&mut it.fetches, self.stats.fetches) != self.stats.fetches;
             while has_fetched && let Some(partition) = it.watching.pop() {
                 it.watches[partition].watches_fetches = false;
-                it.touch(partition, Change::IdleFetch);
+                it.touch(partition, Reason::IdleFetch);
             }
             !it.touched.is_empty()
         };

@@ -155,6 +155,8 @@ impl Monitor {
                 spec.producers[producer as usize].settings.acks == Acks::All;
         }
         let mut stats = RunSummary::default();
+        stats.lag.partition_interval = spec.lag.partition_interval;
+        stats.lag.last_sample = spec.lag.last_sample;
         stats.catch_up.was_out_of_sync = vec![false; partitions.len()];
         Monitor {
             stats,
@@ -248,10 +250,8 @@ impl Monitor {
         };
         for partition in view.partitions() {
             for slot in 0..view.config.partitions[partition].hosts.len() {
-                let (replica, state) = (
-                    self.id_of(view.config, partition, slot),
-                    view.replica(partition, slot),
-                );
+                let replica = self.id_of(view.config, partition, slot);
+                let state = view.replica(partition, slot);
                 for span in view
                     .history
                     .spans(state.term(), 0..state.log().log_end_offset)
@@ -264,10 +264,8 @@ impl Monitor {
                     offset: state.log().high_watermark,
                 });
             }
-            let (replica, epoch) = (
-                self.id_of(view.config, partition, 0),
-                view.replica(partition, 0).leader_epoch(),
-            );
+            let replica = self.id_of(view.config, partition, 0);
+            let epoch = view.replica(partition, 0).leader_epoch();
             out.emit(Change::Election(LeaderChange {
                 partition: partition.index(),
                 to: Some(replica.broker),
@@ -316,12 +314,9 @@ impl Monitor {
         };
         match *event {
             Event::BatchCommitted(batch) => {
-                let (producer, partition) = (batch.producer, batch.partition.0);
-                if let Some(end) = self.committed.get_mut(&Stream {
-                    producer,
-                    partition,
-                }) {
-                    *end = batch.first_record + u64::from(batch.records);
+                let batch = records_of(batch);
+                if let Some(end) = self.committed.get_mut(&batch.stream) {
+                    *end = batch.numbers().end;
                 }
             }
             Event::Appended {
@@ -376,11 +371,12 @@ impl Monitor {
             } => {
                 let offset = state.follower(slot).log_end_offset;
                 self.partitions[partition].progress.on_fetch(slot, offset);
-                stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
+                stats.lag_messages_max = stats.lag_messages_max.max(log.log_end_offset - offset);
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
-                    self.changed_partitions
-                        .extend(self.has_limits.then_some(partition));
+                    if self.has_limits {
+                        self.changed_partitions.push(partition);
+                    }
                     // With the fix for KAFKA-19996, reaching a frozen high watermark is not enough.
                     let rules = &out.config.leader;
                     let needs_log_end = rules.joins_caught_up_below_min_isr
@@ -420,11 +416,9 @@ impl Monitor {
                 before,
                 reason,
             } => {
-                let (from, log, partition) = (
-                    before.log_end_offset,
-                    replica.log(),
-                    replica.partition().index(),
-                );
+                let from = before.log_end_offset;
+                let log = replica.log();
+                let partition = replica.partition().index();
                 let to = log.log_end_offset;
                 stats.records_truncated += (from - to) as u64;
                 stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
@@ -700,8 +694,9 @@ impl Monitor {
     /// A replica starts or stops leading.
     fn on_role_changed(&mut self, state: &Replica, broker: BrokerId, out: &mut Reporter<'_>) {
         let now = out.now;
-        let (partition, slot, leads) =
-            (state.partition(), state.slot(), state.state().is_leading());
+        let partition = state.partition();
+        let slot = state.slot();
+        let leads = state.state().is_leading();
         let record = &mut self.partitions[partition];
         if leads {
             let epoch = state.leader_epoch();
@@ -715,17 +710,16 @@ impl Monitor {
                 ));
             }
             if record.epochs[record.latest] <= epoch || record.latest == slot {
-                (record.latest, record.final_log) = (slot, None);
+                record.latest = slot;
+                record.final_log = None;
                 record.progress = Progress::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
         } else {
             record.end_stall(slot, now, &mut self.stats);
-            record.final_log = if record.latest == slot {
-                Some(state.log())
-            } else {
-                record.final_log
-            };
+            if record.latest == slot {
+                record.final_log = Some(state.log());
+            }
         }
         let leader_epoch = record.epochs[slot];
         let role = LocalRoleChange {
@@ -753,14 +747,13 @@ impl Monitor {
             &envelope.message.body,
             network.link(envelope.connection).peer,
         ) {
-            let (second, (last_second, bytes)) = (
-                arrives.unwrap_or(now).as_secs(),
-                &mut self.replicated[follower],
-            );
-            (*last_second, *bytes) = (
-                second,
-                response.bytes + if second == *last_second { *bytes } else { 0 },
-            );
+            let second = arrives.unwrap_or(now).as_secs();
+            let (last_second, bytes) = &mut self.replicated[follower];
+            if second != *last_second {
+                *last_second = second;
+                *bytes = 0;
+            }
+            *bytes += response.bytes;
             self.stats.replicated_bytes_per_s_max =
                 self.stats.replicated_bytes_per_s_max.max(*bytes);
         }

@@ -200,10 +200,8 @@ impl Monitor {
         let is_capped = (config.partitions[partition].min_isr_capped_by)
             .is_some_and(|first| self.partitions[first].replicas.len() <= state.isr.len())
             && matches!(config.profile.controller, ControllerRules::Kraft(it) if it.eligible_leader_replicas);
-        let (assignment, record) = (
-            &config.partitions[partition],
-            &mut self.partitions[partition],
-        );
+        let assignment = &config.partitions[partition];
+        let record = &mut self.partitions[partition];
         let [isr, elr, replicas] =
             [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
         let is_reassigning = replicas != record.replicas || !record.isr.is_subset_of(replicas);
@@ -212,11 +210,9 @@ impl Monitor {
         } else {
             author
         };
-        let (leader, old_leader, old_isr) = (
-            state.leader.and_then(|leader| assignment.slot_of(leader)),
-            record.leader,
-            record.isr,
-        );
+        let leader = state.leader.and_then(|leader| assignment.slot_of(leader));
+        let old_leader = record.leader;
+        let old_isr = record.isr;
         let elected = leader.filter(|_| leader != old_leader);
         let is_recovering = state.recovery == LeaderRecovery::Recovering;
         let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
@@ -233,8 +229,9 @@ impl Monitor {
                 partition: partition.0,
             });
         }
-        (record.leader, record.leader_epoch, record.replicas) =
-            (leader, state.leader_epoch, replicas);
+        record.leader = leader;
+        record.leader_epoch = state.leader_epoch;
+        record.replicas = replicas;
         let defect = elected.and_then(|slot| {
             let skips = |set: ReplicaSet| unclean && !set.is_subset_of(ReplicaSet::only(slot));
             if record.removed_elr.contains(slot) {
@@ -384,10 +381,8 @@ impl Monitor {
                 cause: Cause::Defect(defect),
             });
         };
-        let (record, settings) = (
-            &self.partitions[leader.partition()],
-            leader.settings(config),
-        );
+        let record = &self.partitions[leader.partition()];
+        let settings = leader.settings(config);
         for slot in state.isr().without(state.awaited_members(&settings)).iter() {
             report(slot, Defect::UnassignedIsrMember);
         }
@@ -415,13 +410,14 @@ impl Monitor {
     ) {
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
         self.partitions[partition].needs_comparison = true;
-        self.isr_updates
-            .extend((old_isr != new_isr).then_some(IsrUpdate {
+        if old_isr != new_isr {
+            self.isr_updates.push(IsrUpdate {
                 partition,
                 old_isr,
                 new_isr,
                 by,
-            }));
+            });
+        }
         self.changed_partitions.push(partition);
     }
 
@@ -440,11 +436,9 @@ impl Monitor {
             new_isr,
             by,
         } = update;
-        let (record, stats, removed) = (
-            &mut self.partitions[partition],
-            &mut self.stats,
-            old_isr.without(new_isr),
-        );
+        let record = &mut self.partitions[partition];
+        let stats = &mut self.stats;
+        let removed = old_isr.without(new_isr);
         let (kind, slots) = if removed.is_empty() {
             (IsrChangeKind::Expand, new_isr.without(old_isr))
         } else {
@@ -466,10 +460,8 @@ impl Monitor {
         let leader = (by != IsrAuthor::Leader).then_some(record.latest);
         let describe = |slot| {
             let follower = follower_state(slot);
-            let (since_caught_up_ms, limit) = (
-                lag_ms(follower, now).filter(|_| leader != Some(slot)),
-                config.leader.lag.time_max,
-            );
+            let since_caught_up_ms = lag_ms(follower, now).filter(|_| leader != Some(slot));
+            let limit = config.leader.lag.time_max;
             let cause = match (by, kind) {
                 (IsrAuthor::Controller(_), _) => IsrCause::Controller,
                 (_, IsrChangeKind::Expand) => IsrCause::Fetch,
@@ -521,10 +513,8 @@ impl Monitor {
         partition: PartitionIndex,
         out: &mut Reporter<'_>,
     ) {
-        let (hosts, record) = (
-            &view.config.partitions[partition].hosts,
-            &mut self.partitions[partition],
-        );
+        let hosts = &view.config.partitions[partition].hosts;
+        let record = &mut self.partitions[partition];
         let replicas = hosts.iter().map(|&host| view.replica_on(host));
         let value = replicas
             .filter(|replica| replica.state().is_leading())
@@ -561,19 +551,15 @@ impl Monitor {
             if self.checks_properties {
                 self.check_properties(view, partition, at);
             }
-            let (record, (leader, log)) = (
-                &self.partitions[partition],
-                self.latest_leader(view, partition),
-            );
+            let record = &self.partitions[partition];
+            let (leader, log) = self.latest_leader(view, partition);
             let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);
             replicas.clear();
             replicas.extend(
                 (0..view.config.partitions[partition].hosts.len()).map(|slot| {
-                    let (replica_log, leads, is_assigned) = (
-                        view.replica(partition, slot).log(),
-                        slot == record.latest,
-                        record.replicas.contains(slot),
-                    );
+                    let replica_log = view.replica(partition, slot).log();
+                    let leads = slot == record.latest;
+                    let is_assigned = record.replicas.contains(slot);
                     let follower = view.brokers[leader.broker.index()].follower(
                         leader.replica,
                         slot,

@@ -8,6 +8,9 @@ use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::ProduceBatch;
 use crate::protocol::{Offset, TermId};
 
+/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+const BATCHES_KEPT: usize = 5;
+
 /// A batch that a leader has appended.
 #[derive(Clone, Copy, Debug)]
 struct Append {
@@ -23,7 +26,7 @@ struct Append {
 struct Latest {
     /// The number of appends in the epoch. Each overwrites the oldest entry.
     count: usize,
-    appends: [Append; 5],
+    appends: [Append; BATCHES_KEPT],
 }
 
 impl Latest {
@@ -33,7 +36,7 @@ impl Latest {
             sequence: 0,
             term: TermId::EMPTY,
             offset: 0,
-        }; 5],
+        }; BATCHES_KEPT],
     };
 }
 
@@ -86,7 +89,7 @@ impl Retries {
             if batch.is_first_of_epoch {
                 latest.count = 0;
             }
-            latest.appends[latest.count % 5] = Append {
+            latest.appends[latest.count % BATCHES_KEPT] = Append {
                 sequence,
                 term,
                 offset,

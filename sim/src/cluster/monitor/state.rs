@@ -24,8 +24,8 @@ impl Monitor {
                 ..
             } => {
                 let record = &mut self.partitions[partition];
-                (record.partition_epoch, record.last_change) =
-                    (state.partition_epoch, (now, offset));
+                record.partition_epoch = state.partition_epoch;
+                record.last_change = (now, offset);
             }
             Event::Truncated { replica, .. }
             | Event::Deleted(replica, ..)

@@ -139,7 +139,8 @@ impl Direction {
 
     /// A new connection does not wait for the messages of a closed one.
     pub(crate) fn reconnect(&mut self) {
-        (self.wire_free, self.last_arrival) = (SimTime::ZERO, SimTime::ZERO);
+        self.wire_free = SimTime::ZERO;
+        self.last_arrival = SimTime::ZERO;
         if let Some(window) = &mut self.window {
             window.empty_at = SimTime::ZERO;
         }

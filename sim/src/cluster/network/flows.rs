@@ -40,7 +40,8 @@ struct Shared {
     queued: f64,
     meter: Meter,
     /// The bytes and the busy nanoseconds since the previous sample.
-    unsampled: (f64, f64),
+    unsampled_bytes: f64,
+    unsampled_busy_ns: f64,
 }
 
 impl Shared {
@@ -112,10 +113,13 @@ impl<K: Copy + PartialEq> Flows<K> {
             demand: 0.0,
             queued: 0.0,
             meter: Meter::default(),
-            unsampled: (0.0, 0.0),
+            unsampled_bytes: 0.0,
+            unsampled_busy_ns: 0.0,
         });
         let id = self.resources.len() - 1;
-        limit.inspect(|&limit| self.set_limit(id, limit, true));
+        if let Some(limit) = limit {
+            self.set_limit(id, limit, true);
+        }
         id
     }
 
@@ -129,7 +133,10 @@ impl<K: Copy + PartialEq> Flows<K> {
         } else if let Some(index) = limits.iter().position(|&other| other == limit) {
             limits.remove(index);
         }
-        *capacity = (limits.iter().min()).map_or(f64::INFINITY, |&limit| limit as f64 / 1e9);
+        *capacity = limits
+            .iter()
+            .min()
+            .map_or(f64::INFINITY, |&limit| limit as f64 / 1e9);
         self.has_changed = true;
     }
 
@@ -192,8 +199,8 @@ impl<K: Copy + PartialEq> Flows<K> {
             let shared = &mut self.resources[id];
             shared.meter.add(self.now, now, shared.share);
             shared.meter.bytes += shared.load * nanos;
-            shared.unsampled.0 += shared.load * nanos;
-            shared.unsampled.1 += shared.share * nanos;
+            shared.unsampled_bytes += shared.load * nanos;
+            shared.unsampled_busy_ns += shared.share * nanos;
         }
         self.now = now;
     }
@@ -227,11 +234,16 @@ impl<K: Copy + PartialEq> Flows<K> {
         } = self;
         for id in busy.drain(..) {
             let shared = &mut resources[id];
-            (shared.load, shared.share, shared.demand, shared.queued) = (0.0, 0.0, 0.0, 0.0);
+            shared.load = 0.0;
+            shared.share = 0.0;
+            shared.demand = 0.0;
+            shared.queued = 0.0;
         }
         for flow in flows.iter() {
             for &(id, cost) in &flow.costs {
-                busy.extend((resources[id].demand == 0.0).then_some(id));
+                if resources[id].demand == 0.0 {
+                    busy.push(id);
+                }
                 resources[id].demand += flow.weight * cost;
             }
         }
@@ -240,12 +252,14 @@ impl<K: Copy + PartialEq> Flows<K> {
         while rising < flows.len() {
             let mut lowest = f64::INFINITY;
             for flow in &mut flows[rising..] {
-                (flow.rate, flow.bottleneck) = (flow.rate_max / flow.weight, None);
+                flow.rate = flow.rate_max / flow.weight;
+                flow.bottleneck = None;
                 for &(id, _) in &flow.costs {
                     let shared = &resources[id];
                     let full_at = (shared.capacity - shared.load) / shared.demand;
                     if full_at < flow.rate {
-                        (flow.rate, flow.bottleneck) = (full_at, Some(id));
+                        flow.rate = full_at;
+                        flow.bottleneck = Some(id);
                     }
                 }
                 lowest = lowest.min(flow.rate);
@@ -280,9 +294,10 @@ impl<K: Copy + PartialEq> Flows<K> {
         let ahead = (at - self.now).as_nanos() as f64;
         let nanos = (at - std::mem::replace(&mut self.sampled_at, at)).as_nanos();
         for shared in &mut self.resources {
-            let ahead = (shared.load * ahead, shared.share * ahead);
-            let (bytes, busy_ns) = std::mem::replace(&mut shared.unsampled, (-ahead.0, -ahead.1));
-            let (bytes, busy_ns) = ((bytes + ahead.0).max(0.0), (busy_ns + ahead.1).max(0.0));
+            let bytes = (shared.unsampled_bytes + shared.load * ahead).max(0.0);
+            let busy_ns = (shared.unsampled_busy_ns + shared.share * ahead).max(0.0);
+            shared.unsampled_bytes = -shared.load * ahead;
+            shared.unsampled_busy_ns = -shared.share * ahead;
             report(&Utilisation {
                 resource: &shared.resource,
                 bytes_per_s: bytes * 1e9 / nanos.max(1) as f64,

@@ -26,6 +26,9 @@ use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 
+const REQUESTS: usize = 0;
+const RESPONSES: usize = 1;
+
 /// The node at the other end of a broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Peer {
@@ -43,7 +46,7 @@ pub(super) enum Peer {
 pub(super) struct Link {
     pub peer: Peer,
     pub broker: BrokerId,
-    /// Index 0 carries requests, and index 1 responses.
+    /// Indexed by [`REQUESTS`] and [`RESPONSES`].
     directions: [Direction; 2],
     /// By direction; `None` if it uses no shared resource.
     routes: [Option<Box<Route>>; 2],
@@ -64,9 +67,16 @@ pub(super) struct Envelope {
     pub message: Message,
 }
 
-/// The content of an unused [`MessageId`].
+impl Envelope {
+    #[inline(always)]
+    fn direction(&self) -> usize {
+        if self.is_request { REQUESTS } else { RESPONSES }
+    }
+}
+
+/// The content of an unused [`MessageId`]. No link has its `connection`.
 const UNUSED: Envelope = Envelope {
-    connection: ConnectionId(0),
+    connection: ConnectionId(u32::MAX),
     is_request: false,
     message: Message {
         generation: Generation(0),
@@ -101,7 +111,7 @@ pub(super) struct Network {
     links: Vec<Link>,
     /// By follower, leader and fetcher number.
     fetchers: BTreeMap<(BrokerId, BrokerId, u32), ConnectionId>,
-    /// Indexed by `MessageId`. `free` lists the unused entries, whose body is `Lost`.
+    /// Indexed by `MessageId`. `free` lists the entries that are [`UNUSED`].
     in_flight: Vec<Envelope>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
@@ -204,10 +214,8 @@ impl Network {
     /// Adds the link from a client or a fetcher to a broker. Its settings are the first matching
     /// override, or else those between their racks, or else the default.
     fn add_client_link(&mut self, client: &Client, broker: BrokerId) -> &mut Link {
-        let (id, server) = (
-            self.brokers[broker].id,
-            self.transfers.brokers[broker].clone(),
-        );
+        let id = self.brokers[broker].id;
+        let server = self.transfers.brokers[broker].clone();
         let racks = client.host.rack.as_ref().zip(server.rack.as_ref());
         let between = racks
             .filter(|(one, other)| one != other)
@@ -226,7 +234,10 @@ impl Network {
                 between.map_or(self.spec.producer, |it| it.producer),
             ),
         };
-        let mut spec = (self.spec.overrides.iter())
+        let mut spec = self
+            .spec
+            .overrides
+            .iter()
             .find(|entry| entry.client == client.end && entry.broker.is_none_or(|it| it == id))
             .map_or(default, |entry| entry.link);
         if let (Peer::Fetcher(..), Distribution::Constant(latency)) =
@@ -240,14 +251,14 @@ impl Network {
             .map(|(from, to)| self.transfers.route(from, to, capacity));
         let (direction, buffer) = match client.peer {
             Peer::Producer(_) => (
-                0,
+                REQUESTS,
                 (
                     self.settings.socket_receive_buffer,
                     "socket.receive.buffer.bytes",
                 ),
             ),
             _ => (
-                1,
+                RESPONSES,
                 (self.settings.socket_send_buffer, "socket.send.buffer.bytes"),
             ),
         };
@@ -326,10 +337,8 @@ impl Network {
         leader: BrokerId,
         number: u32,
     ) -> (ConnectionId, Generation) {
-        let (next, index) = (
-            ConnectionId(self.links.len() as u32),
-            self.fetchers.len() as u32,
-        );
+        let next = ConnectionId(self.links.len() as u32);
+        let index = self.fetchers.len() as u32;
         let connection = *self
             .fetchers
             .entry((follower, leader, number))
@@ -394,7 +403,7 @@ impl Network {
             .filter(|_| matches!(body, Body::Fetch(_)))
             .and_then(VecDeque::pop_front);
         scripted.or_else(|| {
-            let index = usize::from(!envelope.is_request);
+            let index = envelope.direction();
             let sent = match &link.routes[index] {
                 Some(route) => self.transfers.passes_at(route, body, now)?,
                 None => now,
@@ -410,7 +419,7 @@ impl Network {
 
     /// When a write of a broker would reach ZooKeeper.
     pub(crate) fn zookeeper_arrival(&mut self, broker: BrokerId, now: SimTime) -> SimTime {
-        self.links[ConnectionId::to_controller(broker)].directions[0].arrival(now, 0)
+        self.links[ConnectionId::to_controller(broker)].directions[REQUESTS].arrival(now, 0)
     }
 
     /// Keeps a message in flight until [`Self::take`] removes it.
@@ -430,8 +439,15 @@ impl Network {
         id
     }
 
+    /// Panics if the id is unused, so that no message is delivered twice.
+    #[inline(always)]
     pub(crate) fn peek(&self, id: MessageId) -> &Envelope {
-        &self.in_flight[id.0 as usize]
+        let envelope = &self.in_flight[id.0 as usize];
+        assert!(
+            envelope.connection != UNUSED.connection,
+            "a message is delivered once"
+        );
+        envelope
     }
 
     /// Describes a message in flight for an observer.
@@ -450,11 +466,14 @@ impl Network {
         }
     }
 
-    /// Removes a message, and frees its id.
+    /// Removes a message, and frees its id. Panics like [`Self::peek`].
     #[inline(always)]
     pub(crate) fn take(&mut self, id: MessageId) -> Message {
+        self.peek(id);
         self.free.push(id);
-        std::mem::replace(&mut self.in_flight[id.0 as usize].message, UNUSED.message)
+        let envelope = &mut self.in_flight[id.0 as usize];
+        envelope.connection = UNUSED.connection;
+        std::mem::replace(&mut envelope.message, UNUSED.message)
     }
 
     /// Whether a message belongs to a fetcher's connection that has been closed.
@@ -511,7 +530,7 @@ impl Network {
         for link in self
             .links
             .iter_mut()
-            .filter(|link| affects(spec, &link.ends)[0])
+            .filter(|link| affects(spec, &link.ends)[REQUESTS])
         {
             for direction in &mut link.directions {
                 match spec.kind {

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::flows::{Flows, ResourceId, Transfer};
-use super::{MessageId, Network, Peer};
+use super::{MessageId, Network, Peer, UNUSED};
 use crate::cluster::observer::{Event, Observer};
 use crate::cluster::resource::{Resource, ResourceUsage};
 use crate::cluster::spec::{ClusterSpec, FaultKind, Node};
@@ -95,7 +95,9 @@ impl Transfers {
             Peer::Producer(_) => (&mut host.outbound, Resource::Outbound(node)),
             _ => (&mut host.inbound, Resource::Inbound(node)),
         };
-        *side = (spec.bandwidth).map(|limit| self.flows.add_resource(resource, Some(limit)));
+        *side = spec
+            .bandwidth
+            .map(|limit| self.flows.add_resource(resource, Some(limit)));
         host
     }
 
@@ -148,7 +150,7 @@ impl Network {
     /// Queues a message for which [`Self::arrival`] has returned `None`. Call [`Self::advance`] next.
     pub(crate) fn enqueue(&mut self, id: MessageId, at: SimTime) {
         let envelope = self.peek(id);
-        let path = (envelope.connection, usize::from(!envelope.is_request));
+        let path = (envelope.connection, envelope.direction());
         let route = self.links[path.0].routes[path.1].as_mut();
         route.expect("it is shared").queue.push_back((id, at));
         self.transfers.ready.push(path);
@@ -163,14 +165,14 @@ impl Network {
             let Some(route) = route else { continue };
             let first = route.queue.front().copied();
             route.queue.retain(|&(id, _)| {
-                let message = &mut self.in_flight[id.0 as usize].message;
+                let message = &self.in_flight[id.0 as usize].message;
                 let is_dropped = match &message.body {
                     Body::Closed => false,
                     Body::Produce(it) if it.batches.iter().any(|it| it.acks == Acks::None) => false,
                     _ => message.generation == generation,
                 };
                 if is_dropped {
-                    message.body = Body::Lost;
+                    self.in_flight[id.0 as usize] = UNUSED;
                     self.free.push(id);
                 }
                 !is_dropped

@@ -13,7 +13,7 @@ use crate::protocol::share::ShareSettings;
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct LagSpec {
     /// The interval at which lags are sampled; above 0 if there is a mirror or share group.
-    pub watch_interval: SimDuration,
+    pub sample_interval: SimDuration,
     /// Observers get the lags of single partitions at most this often. They get every total.
     pub partition_interval: SimDuration,
     /// The time of one more sample: the end of the scenario. A trace that stops earlier has none.

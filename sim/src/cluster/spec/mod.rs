@@ -66,7 +66,8 @@ pub struct ClusterSpec {
 impl ClusterSpec {
     /// Returns the topic and the number of each partition, in the order of their indices.
     pub(crate) fn all_partitions(&self) -> impl Iterator<Item = (&TopicSpec, usize)> {
-        (self.topics.iter())
+        self.topics
+            .iter()
             .flat_map(|topic| (0..topic.partitions.len()).map(move |number| (topic, number)))
     }
 
@@ -98,8 +99,10 @@ impl ClusterSpec {
         ];
         let longest = request_timeouts.chain(delays).chain(timeouts).max();
         let lag_ms = TimeMs::from(self.replication.replica_lag_time_max);
-        let join_delay_ms =
-            (self.profile.custom_rule()).map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
+        let join_delay_ms = self
+            .profile
+            .custom_rule()
+            .map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
         let join_delay = join_delay_ms.to_duration();
         longest.unwrap_or_default().max(join_delay) * 2
     }
@@ -135,6 +138,9 @@ impl ClusterSpec {
     }
 
     /// Broker ids of all replicas that a partition has at some time of the run.
+    ///
+    /// # Panics
+    /// If the partition does not exist.
     pub fn replicas_ever(&self, target: PartitionRef) -> Vec<i32> {
         replicas_ever(
             &self.topics[target.0].partitions[target.1],
@@ -213,6 +219,9 @@ impl ClusterSpec {
     }
 
     /// Returns the index of a partition, counted across all topics.
+    ///
+    /// # Panics
+    /// If the topic does not exist.
     pub fn partition_index(&self, (topic, number): PartitionRef) -> PartitionIndex {
         PartitionIndex(self.partitions_of(topic).start + number as u32)
     }
@@ -475,7 +484,7 @@ pub struct ConsumerSpec {
 pub enum Partitioner {
     /// Always this one.
     Partition(usize),
-    /// Round-robin, starting at partition 0.
+    /// Round-robin. It starts at partition 0, or at a random one if [`ProducerSpec::scale`] is above 1.
     RoundRobin,
     /// One random partition at a time. It can split the records of an arrival.
     Sticky(Stickiness),
@@ -534,9 +543,9 @@ pub enum Arrivals {
         start: SimTime,
         /// The length of the ramp.
         over: SimDuration,
-        /// Requests per second at its start; above 0.
+        /// Arrivals per second at its start; above 0.
         from_per_s: f64,
-        /// Requests per second at its end; 0 or more.
+        /// Arrivals per second at its end; 0 or more.
         to_per_s: f64,
         /// Arrivals stop before this time.
         until: Option<SimTime>,

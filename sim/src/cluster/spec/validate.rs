@@ -21,6 +21,8 @@ pub struct SpecError {
 }
 
 impl ClusterSpec {
+    /// Checks that each fault is complete and has its targets, and that fetches take time.
+    ///
     /// # Errors
     /// If the simulator cannot run this specification.
     pub fn check(&self) -> Result<(), SpecError> {

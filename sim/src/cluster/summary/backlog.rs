@@ -127,7 +127,8 @@ impl Backlog {
                 first_offset,
                 ..
             } => {
-                (self.first, self.truncated) = (first_offset, truncated);
+                self.first = first_offset;
+                self.truncated = truncated;
                 (leader.start_offset(), high_watermark)
             }
         };
@@ -140,8 +141,10 @@ impl Backlog {
         let (mut records, mut processed, mut wait) = (0, 0, SimDuration::ZERO);
         self.task = TaskState::Running;
         for part in parts {
-            (records, processed) = (records + part.records, processed + part.processed);
-            (wait, self.cycle) = (wait.max(part.wait), part.cycle);
+            records += part.records;
+            processed += part.processed;
+            wait = wait.max(part.wait);
+            self.cycle = part.cycle;
             if self.task == TaskState::Running {
                 self.task = part.task;
             }
@@ -153,7 +156,8 @@ impl Backlog {
     /// `end`.
     fn add(&mut self, at: SimTime, records: i64, processed: u64, span: Range<Offset>) {
         let wait = self.follow_probe(at, records, &span);
-        (self.oldest, self.end) = (span.start, span.end);
+        self.oldest = span.start;
+        self.end = span.end;
         self.update(at, records, processed, wait);
     }
 
@@ -193,7 +197,9 @@ impl Backlog {
             };
         }
         self.peak.fall = self.peak.fall.max(self.peak.records - records);
-        (self.at, self.records, self.processed) = (at, records, processed);
+        self.at = at;
+        self.records = records;
+        self.processed = processed;
         self.records_max = self.records_max.max(records);
         self.trend.add(at, records);
     }
@@ -277,9 +283,10 @@ impl Backlog {
         // is recovering. Only the samples since the peak then predict the future.
         let peak = self.peak;
         let has_turned = peak.fall > 2 * peak.earlier_fall && self.is_overdue(self.wait);
-        let buckets = match has_turned {
-            true => self.trend.recent(self.at, self.at - peak.at),
-            false => self.trend.buckets(),
+        let buckets = if has_turned {
+            self.trend.recent(self.at, self.at - peak.at)
+        } else {
+            self.trend.buckets()
         };
         if has_turned && buckets.len() < 3 {
             return (self.records - peak.records) as f64 / seconds(self.at - peak.at);
@@ -321,11 +328,7 @@ impl Backlog {
             _ if self.is_stuck() => Outlook::Stuck(self.moved_at),
             _ if growth > 0.0 => Outlook::Grows,
             // So few samples show neither a trend nor how long records wait.
-            _ if self.trend.buckets().len() < 3
-                && self.exceeds(self.records, self.in_flight_time()) =>
-            {
-                Outlook::Steady
-            }
+            _ if self.trend.buckets().len() < 3 && self.exceeds_in_flight() => Outlook::Steady,
             _ if !self.is_overdue(self.wait) => Outlook::KeepsUp(self.caught_up_at),
             _ if growth < 0.0 => {
                 let left_ns = (self.records as f64 / -growth * 1e9) as u64;
@@ -335,9 +338,9 @@ impl Backlog {
         }
     }
 
-    /// Whether `records` are more than the reader processes in `time`.
-    fn exceeds(&self, records: i64, time: SimDuration) -> bool {
-        records as f64 > self.throughput_per_s() * seconds(time)
+    /// Whether it has more records than the reader processes while one is in flight.
+    fn exceeds_in_flight(&self) -> bool {
+        self.records as f64 > self.throughput_per_s() * seconds(self.in_flight_time())
     }
 
     /// Whether the reader has had no records for a while.

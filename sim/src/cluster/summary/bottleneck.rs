@@ -64,6 +64,8 @@ impl RunSummary {
     }
 
     pub(crate) fn full_resources(&self) -> impl Iterator<Item = &ResourceUsage> {
-        (self.resources.iter()).filter(|usage| usage.full_ns >= TIME_MIN.as_nanos())
+        self.resources
+            .iter()
+            .filter(|usage| usage.full_ns >= TIME_MIN.as_nanos())
     }
 }

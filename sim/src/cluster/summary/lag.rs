@@ -49,8 +49,9 @@ pub struct LagSummary {
     pub groups: ShareCounts,
     /// By partition index: the records that no mirror reads, although one reads their topic.
     pub unread: BTreeMap<usize, i64>,
-    /// `LagSpec::partition_interval` and `LagSpec::last_sample`.
-    pub(crate) partition_times: (SimDuration, SimTime),
+    /// Copies of these fields of `LagSpec`.
+    pub(crate) partition_interval: SimDuration,
+    pub(crate) last_sample: SimTime,
 }
 
 /// The backlog and the reported lags of one mirror or share group.
@@ -99,15 +100,20 @@ impl LagSummary {
         };
         let rules = &mut reader.rules;
         let index = rules.iter().take_while(|it| it.0 != total.rule).count();
-        rules.resize(rules.len().max(index + 1), (total.rule, Default::default()));
+        if index == rules.len() {
+            rules.push((total.rule, LagCounts::default()));
+        }
         rules[index].1.record(samples, &total);
         if index == 0 {
             reader.record(at, samples, cycle);
         }
-        let ((interval, end), last) = (self.partition_times, reader.emitted_at);
-        if samples.len() > 1 && (at - last >= interval || [last, end].contains(&at)) {
+        let is_due = at - reader.emitted_at >= self.partition_interval
+            || [reader.emitted_at, self.last_sample].contains(&at);
+        if samples.len() > 1 && is_due {
             reader.emitted_at = at;
-            (samples.iter()).for_each(|sample| observer.emit(at, Event::Lag(sample)));
+            for sample in samples {
+                observer.emit(at, Event::Lag(sample));
+            }
         }
         observer.emit(at, Event::Lag(&total));
     }
@@ -120,9 +126,12 @@ impl LagSummary {
         sum
     }
 
-    /// Returns all mirrors, or all share groups.
-    pub(crate) fn select(&self, mirrors: bool) -> impl Iterator<Item = &ReaderSummary> {
-        (self.readers.values()).filter(move |reader| reader.is_mirror() == mirrors)
+    pub(crate) fn mirrors(&self) -> impl Iterator<Item = &ReaderSummary> {
+        self.readers.values().filter(|it| it.is_mirror())
+    }
+
+    pub(crate) fn share_groups(&self) -> impl Iterator<Item = &ReaderSummary> {
+        self.readers.values().filter(|it| !it.is_mirror())
     }
 }
 
@@ -130,7 +139,8 @@ impl ReaderSummary {
     fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
         self.partitions.resize_with(samples.len(), Default::default);
         for (it, sample) in self.partitions.iter_mut().zip(samples) {
-            (it.index, it.reported) = (sample.partition.unwrap_or(0), sample.reported);
+            it.index = sample.partition.unwrap_or(0);
+            it.reported = sample.reported;
             it.backlog.record(at, sample, cycle);
             match sample.parts {
                 LagParts::Mirror { task, .. } => it.task = task.0,
@@ -138,7 +148,8 @@ impl ReaderSummary {
                 LagParts::Sum => {}
             }
         }
-        (self.backlog).record_sum(at, self.partitions.iter().map(|it| &it.backlog));
+        self.backlog
+            .record_sum(at, self.partitions.iter().map(|it| &it.backlog));
     }
 
     /// Returns the records that a share group has passed and never processed; a lower bound.
@@ -208,7 +219,8 @@ impl LagCounts {
             }
         }
         let error = total.reported.map_or(0, |lag| lag - total.truth);
-        (self.last, self.rises) = (total.reported, total.rises);
+        self.last = total.reported;
+        self.rises = total.rises;
         self.is_partial = samples
             .iter()
             .any(|it| it.reported.is_none() && it.truth > 0);

@@ -79,7 +79,7 @@ pub struct RunSummary {
     /// The longest such stall, nanoseconds.
     pub hw_stall_max_ns: u64,
     /// The largest lag of a follower's fetch on arrival at its leader (`MaxLag`), records.
-    pub max_lag_messages: i64,
+    pub lag_messages_max: i64,
     /// Requests that producers created.
     pub requests: u64,
     /// Successful requests. With acks=0 these are all sent requests.

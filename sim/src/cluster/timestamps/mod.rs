@@ -207,7 +207,7 @@ fn record_created_at(
 
 impl Timestamps {
     /// Checks the timestamps of a batch before a broker appends it at offset `base`. Does nothing
-    /// if the topic has no policy.
+    /// if the topic has no policy. Returns the largest timestamp, and its value with correct clocks and units.
     ///
     /// # Errors
     /// Returns the error for the produce response. The broker must not append the batch.

@@ -47,8 +47,8 @@ impl Cluster {
         let (mut controller, epochs) = setup::controller(&config, assigned);
         let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
         for (partition, (topic, number)) in (0..).map(PartitionIndex).zip(spec.all_partitions()) {
-            let (partition_spec, stored) =
-                (&topic.partitions[number], topic.stored_records(number));
+            let partition_spec = &topic.partitions[number];
+            let stored = topic.stored_records(number);
             let mut stored_term = TermId::EMPTY;
             if stored > 0 {
                 let (bytes, rule) = (topic.storage.record_bytes, spec.profile.fetch_size_rule);
@@ -58,15 +58,13 @@ impl Cluster {
                 let segments = PartitionSegments::new(limits, stored, topic.timestamps.is_some());
                 arena.segments.insert(partition, segments);
             }
-            let (hosts, states) = (
-                &config.partitions[partition].hosts,
-                initial_states(
-                    partition_spec,
-                    &config.partitions[partition],
-                    &config,
-                    (stored_term, stored),
-                    &mut arena.records,
-                ),
+            let hosts = &config.partitions[partition].hosts;
+            let states = initial_states(
+                partition_spec,
+                &config.partitions[partition],
+                &config,
+                (stored_term, stored),
+                &mut arena.records,
             );
             let partition_epochs =
                 set_isr(&mut controller, partition, &states[0].0, &epochs, &config);
@@ -175,8 +173,6 @@ impl Cluster {
             });
         }
         cluster.lag.keep_batch_sizes(&mut cluster.arena.records);
-        cluster.environment.monitor.stats.lag.partition_times =
-            (spec.lag.partition_interval, spec.lag.last_sample);
         cluster.set_throttles();
         cluster.start(spec, &streams);
         Ok(cluster)
@@ -251,13 +247,11 @@ impl Cluster {
         {
             for slot in 1..partition_spec.replicas.len() {
                 let hosts = &self.config.partitions[partition].hosts;
-                let (
-                    Host {
-                        broker: id,
-                        replica,
-                    },
-                    leader,
-                ) = (hosts[slot], hosts[0].broker);
+                let Host {
+                    broker: id,
+                    replica,
+                } = hosts[slot];
+                let leader = hosts[0].broker;
                 self.broker(id, observer, |broker, cx| {
                     let fetcher = broker.assign_fetcher(replica, leader, cx);
                     if fetcher.index() == fetchers_started[id] {
@@ -323,7 +317,12 @@ impl Cluster {
             .emit_initial_state(view!(self), observer);
         for (partition, (topic, number)) in (0..).zip(self.spec.all_partitions()) {
             let term = view!(self).replica(PartitionIndex(partition), 0).term();
-            for span in (self.arena.records.history).spans(term, 0..topic.stored_records(number)) {
+            for span in self
+                .arena
+                .records
+                .history
+                .spans(term, 0..topic.stored_records(number))
+            {
                 observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
             }
         }
@@ -390,7 +389,8 @@ fn config(spec: &ClusterSpec) -> Config {
 /// Divides each broker's page cache equally among its partitions that have a producer.
 fn divide_page_caches(spec: &ClusterSpec, partitions: &mut [PartitionConfig]) {
     let mut is_written = vec![false; partitions.len()];
-    (spec.streams()).for_each(|it| is_written[it.partition as usize] = true);
+    spec.streams()
+        .for_each(|it| is_written[it.partition as usize] = true);
     let written = partitions.iter_mut().zip(is_written);
     let written = Vec::from_iter(written.filter_map(|(partition, is)| is.then_some(partition)));
     let mut counts = vec![0; spec.brokers.len()];
@@ -463,7 +463,8 @@ fn initial_states(
             high_watermark,
             ..
         } = **earlier;
-        (*term, isr) = (records.begin(TermId::EMPTY, 0, -1), earlier.isr);
+        *term = records.begin(TermId::EMPTY, 0, -1);
+        isr = earlier.isr;
         leader.set_log(FollowerLog {
             log_end_offset,
             high_watermark,

@@ -283,7 +283,8 @@ impl Cluster {
         let (mut has_effect, mut stopped, mut has_end) = (false, Vec::new(), true);
         if spec.is_operation() {
             self.begin_operation(index, &spec, &brokers);
-            (has_effect, has_end) = (true, self.operate(index, observer));
+            has_effect = true;
+            has_end = self.operate(index, observer);
         } else {
             for broker in brokers {
                 let id = self.spec.brokers[broker].id;
@@ -397,9 +398,10 @@ impl Cluster {
                 )
             }
             ThrottleChange => {
-                let affected = match spec.names_a_broker() {
-                    true => std::slice::from_mut(&mut self.brokers[id]),
-                    false => &mut self.brokers[..],
+                let affected = if spec.names_a_broker() {
+                    std::slice::from_mut(&mut self.brokers[id])
+                } else {
+                    &mut self.brokers[..]
                 };
                 for broker in affected {
                     for &(side, rate) in &spec.rates {
@@ -430,7 +432,7 @@ impl Cluster {
                 true
             }),
             OffloadRecords => {
-                let hosts = self.hosts(partition).into_iter();
+                let hosts = self.config.partitions[partition].hosts.iter();
                 hosts
                     .filter(|host| self.brokers[host.broker].offload_records(host.replica))
                     .count()
@@ -596,14 +598,9 @@ impl Cluster {
         self.settle(observer);
     }
 
-    fn hosts(&self, partition: PartitionIndex) -> Vec<Host> {
-        self.config.partitions[partition].hosts.to_vec()
-    }
-
     fn host_on(&self, id: BrokerId, partition: PartitionIndex) -> Option<Host> {
-        self.hosts(partition)
-            .into_iter()
-            .find(|host| host.broker == id)
+        let mut hosts = self.config.partitions[partition].hosts.iter().copied();
+        hosts.find(|host| host.broker == id)
     }
 
     fn reachable_leader(&self, partition: PartitionIndex) -> Option<Host> {
@@ -622,15 +619,14 @@ impl Cluster {
             return;
         }
         self.emit_process_event(id, BrokerChangeKind::Resumed, observer);
-        let (check, deferred) = (
-            Event::IsrCheck(id),
-            &mut self.environment.machines[id].deferred,
-        );
+        let check = Event::IsrCheck(id);
+        let deferred = &mut self.environment.machines[id].deferred;
         if deferred.contains(&check) {
             deferred.retain(|&event| event != check);
-            match self.config.settings.wake_time.is_zero() {
-                true => deferred.push_front(check),
-                false => self.race_with_check(id),
+            if self.config.settings.wake_time.is_zero() {
+                deferred.push_front(check);
+            } else {
+                self.race_with_check(id);
             }
         }
         while let Some(event) = self.environment.machines[id].deferred.pop_front() {

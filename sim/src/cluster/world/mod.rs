@@ -116,8 +116,9 @@ impl Cluster {
         let (mut next_sample, mut work) = (first_sample, 0);
         // Many partitions make their samples rare. Resources are few, so they can have more.
         let seconds = (self.spec.duration.as_millis() / 1_000 / UTILISATION_SAMPLES).max(1);
-        let usage_every =
-            (options.sample_every).map(|every| every.min(SimDuration::from_secs(seconds)));
+        let usage_every = options
+            .sample_every
+            .map(|every| every.min(SimDuration::from_secs(seconds)));
         let after = |at: SimTime, every: Option<SimDuration>| {
             every.map(|every| at + every.max(SimDuration::from_nanos(1)))
         };
@@ -131,7 +132,8 @@ impl Cluster {
                 && let Some(&event) = self.environment.scheduler.pop_before(limit.min(end))
             {
                 let (now, stats) = (self.now(), &mut self.environment.monitor.stats);
-                (stats.events, work) = (stats.events + 1, work + 1);
+                stats.events += 1;
+                work += 1;
                 if interest.scheduler {
                     let number = stats.events;
                     observer.emit(now, observer::Event::Scheduled { number });
@@ -291,14 +293,15 @@ impl Cluster {
         match *event {
             Event::Deliver(id) => {
                 let network = &mut self.environment.network;
-                match network.is_lost(network.peek(id)) {
-                    true => drop(network.take(id)),
-                    false => self.deliver(id, observer),
+                if network.is_lost(network.peek(id)) {
+                    drop(network.take(id));
+                } else {
+                    self.deliver(id, observer);
                 }
             }
-            Event::Timer(NodeId::Broker(id), Timer::Broker(incarnation, timer)) => {
+            Event::Timer(NodeId::Broker(id), Timer::Broker(generation, timer)) => {
                 self.broker(id, observer, |broker, cx| {
-                    broker.on_timer(incarnation, timer, cx)
+                    broker.on_timer(generation, timer, cx)
                 });
             }
             Event::Timer(NodeId::Consumer(id), Timer::Consumer(broker, timer)) => {
@@ -409,7 +412,9 @@ impl Cluster {
     fn deliver_notifications(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
             if matches!(envelope.message.body, Body::Closed) {
-                (self.environment.network).abort(envelope.connection, envelope.message.generation);
+                self.environment
+                    .network
+                    .abort(envelope.connection, envelope.message.generation);
                 self.environment.advance_transfers();
             }
             self.deliver_directly(envelope, observer);
@@ -614,8 +619,11 @@ impl Cluster {
             .zip(machines)
             .map(|(broker, machine)| broker.queued_requests() + machine.deferred.len());
         let counts = brokers.chain(self.producers.iter().map(Producer::backlog));
-        let pending =
-            (self.environment.scheduler.pending()).max(self.environment.network.backlog());
+        let pending = self
+            .environment
+            .scheduler
+            .pending()
+            .max(self.environment.network.backlog());
         if counts.clone().sum::<usize>() + pending <= BACKLOG_MAX {
             return None;
         }

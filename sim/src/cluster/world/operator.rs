@@ -232,9 +232,12 @@ impl Cluster {
         observer: &mut dyn Observer,
     ) -> bool {
         let spec = &work.spec;
-        let begins = self.broker(id, observer, |broker, cx| match spec.crashes {
-            true => broker.crash(Disk::Kept, None, cx),
-            false => broker.shut_down(None, cx),
+        let begins = self.broker(id, observer, |broker, cx| {
+            if spec.crashes {
+                broker.crash(Disk::Kept, None, cx)
+            } else {
+                broker.shut_down(None, cx)
+            }
         });
         if begins {
             let broker = self.spec.brokers[id].id;

@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 use crate::cluster::event::NodeId;
-use crate::cluster::monitor::View;
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::timestamps::MirrorTimestamps;
 use crate::engine::SimTime;
@@ -30,13 +29,7 @@ impl MirrorClients<'_> {
     /// Only measurements use this. The task learns about the source from its consumer.
     pub(super) fn log_of(&self, partition: PartitionIndex) -> (Range<Offset>, bool) {
         let (environment, monitor) = (&self.cx.environment, &self.cx.environment.monitor);
-        let view = &View {
-            config: self.config,
-            history: &self.cx.arena.records.history,
-            brokers: self.brokers,
-            machines: &environment.machines,
-            network: &environment.network,
-        };
+        let view = &environment.view(self.config, self.cx.arena, self.brokers);
         let (leader, log) = monitor.latest_leader(view, partition);
         let offsets = view.replica_on(leader).log_start_offset()..log.high_watermark;
         (offsets, monitor.reachable_leader(view, partition).is_ok())

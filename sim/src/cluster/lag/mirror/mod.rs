@@ -139,7 +139,8 @@ impl MirrorTask {
                 cycle,
             };
             if number == 0 {
-                (task.timers).add(task.samples.after(SimTime::ZERO), Step::SampleLag);
+                task.timers
+                    .add(task.samples.after(SimTime::ZERO), Step::SampleLag);
             }
             task.set_first_timers(SimTime::ZERO);
             task.timers.add(SimTime::ZERO, Step::SampleSent);
@@ -183,7 +184,9 @@ impl MirrorTask {
 
     /// Returns each source with the lowest offset that this task or a restarted one may read.
     pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
-        (self.partitions.iter()).map(|it| (it.source.index(), it.first_needed()))
+        self.partitions
+            .iter()
+            .map(|it| (it.source.index(), it.first_needed()))
     }
 
     /// Takes the next step. Returns whether it is time to sample the lag.
@@ -233,7 +236,10 @@ impl MirrorTask {
                     partition.on_sampled(end, LagRule::EndOffsets, clients);
                 }
             }
-            Step::Recreate => (self.partitions.iter_mut()).for_each(|it| it.recreate(clients)),
+            Step::Recreate => self
+                .partitions
+                .iter_mut()
+                .for_each(|it| it.recreate(clients)),
             Step::SampleLag => {
                 self.timers.add(self.samples.after(now), step);
                 return true;
@@ -244,7 +250,9 @@ impl MirrorTask {
 
     /// Reads the true state of its partitions for [`Self::report`].
     pub(crate) fn measure(&mut self, clients: &mut MirrorClients<'_>) {
-        (self.partitions.iter_mut()).for_each(|it| it.measure(clients));
+        for it in &mut self.partitions {
+            it.measure(clients);
+        }
     }
 
     /// Reports the lag of all tasks of one mirror by each rule.
@@ -371,13 +379,16 @@ impl MirrorTask {
         for partition in &mut self.partitions {
             partition.stop(!self.may_restart, clients);
         }
-        (self.phase, self.generation) = (phase, self.generation + 1);
+        self.phase = phase;
+        self.generation += 1;
         self.start_if_stopped(clients);
     }
 
     /// Moves the consumer to the offsets at which the task starts.
     pub(crate) fn seek(&mut self, clients: &mut MirrorClients<'_>) {
-        (self.partitions.iter_mut()).for_each(|it| it.start(self.starts_at_end, clients));
+        for it in &mut self.partitions {
+            it.start(self.starts_at_end, clients);
+        }
     }
 
     fn start_if_stopped(&mut self, clients: &mut MirrorClients<'_>) {

@@ -86,10 +86,8 @@ impl Member {
             .environment
             .network
             .add_member(Peer::Member(group, id), id, spec);
-        let (turns, consumer) = (
-            assigned.len().clamp(1, cx.config.brokers),
-            spec.client.consumer,
-        );
+        let turns = assigned.len().clamp(1, cx.config.brokers);
+        let consumer = spec.client.consumer;
         let others = match spec.settings.acquire_mode {
             AcquireMode::RecordLimit => turns as u64 - 1,
             _ => 0,
@@ -183,9 +181,12 @@ impl Member {
             && let Some(session) = self.sessions.get_mut(&broker)
             && session.generation == message.generation
         {
-            (session.is_fetching, session.is_acknowledging) = (false, false);
+            session.is_fetching = false;
+            session.is_acknowledging = false;
             for (place, &records) in response.acquired.iter().enumerate() {
-                (session.served).insert(records.partition, (session.epoch, place));
+                session
+                    .served
+                    .insert(records.partition, (session.epoch, place));
                 self.buffer.push_back((broker, message.generation, records));
             }
         }

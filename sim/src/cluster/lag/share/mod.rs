@@ -32,13 +32,7 @@ pub(in crate::cluster) struct ShareContext<'a> {
 
 impl ShareContext<'_> {
     fn view(&self) -> View<'_> {
-        View {
-            config: self.config,
-            history: &self.arena.records.history,
-            brokers: self.brokers,
-            machines: &self.environment.machines,
-            network: &self.environment.network,
-        }
+        self.environment.view(self.config, self.arena, self.brokers)
     }
 
     fn schedule(&mut self, at: SimTime, group: u16, event: ShareEvent) {

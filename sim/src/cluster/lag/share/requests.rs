@@ -66,9 +66,10 @@ impl ShareGroup {
             .chunk_by(|a, b| merges && a.partition == b.partition)
         {
             let partition = self.partition(records[0].partition);
-            match partition.find_leader(cx) == Some(broker) {
-                true => done_at = done_at.max(partition.acknowledge(member, records, cx)),
-                false => is_stale = true,
+            if partition.find_leader(cx) == Some(broker) {
+                done_at = done_at.max(partition.acknowledge(member, records, cx));
+            } else {
+                is_stale = true;
             }
         }
         let asked = request.partitions.len();
@@ -162,7 +163,11 @@ impl ShareGroup {
         let mut readable = Vec::from_iter(
             partitions.filter_map(|&it| Some((it, self.partition(it).readable(broker, cx)?))),
         );
-        let max_bytes = (self.spec.settings.rules).partition_max_bytes(&settings, readable.len());
+        let max_bytes = self
+            .spec
+            .settings
+            .rules
+            .partition_max_bytes(&settings, readable.len());
         // Partitions with a new fetch offset come last (`DelayedShareFetch.combineLogReadResponse`).
         readable.sort_by_key(|(it, at)| self.partition(*it).cached_offset != Some(at.start));
         for (index, offsets) in &readable {

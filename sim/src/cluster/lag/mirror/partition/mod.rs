@@ -73,9 +73,10 @@ impl MirrorPartition {
 
     /// Returns the lowest simulated offset that this task or a restarted one may read.
     pub(super) fn first_needed(&self) -> Offset {
-        match self.has_ended {
-            true => Offset::MAX,
-            false => self.base + self.flushed_offset.unwrap_or(0).min(self.task.position()),
+        if self.has_ended {
+            Offset::MAX
+        } else {
+            self.base + self.flushed_offset.unwrap_or(0).min(self.task.position())
         }
     }
 
@@ -84,9 +85,12 @@ impl MirrorPartition {
         self.base = clients.log_of(self.source).0.end;
         self.truncate_backlog(0);
         for meter in &mut self.meters {
-            (meter.inputs, meter.rises.last) = (None, None);
+            meter.inputs = None;
+            meter.rises.last = None;
         }
-        (clients.consumer).seek(self.source, self.base + self.task.position());
+        clients
+            .consumer
+            .seek(self.source, self.base + self.task.position());
     }
 
     /// Sends polled records to the target. Returns whether the consumer only reset its position.
@@ -106,7 +110,13 @@ impl MirrorPartition {
         }
         let log_end = reading(polled.high_watermark - self.base, read_at);
         self.take_poll(offsets.end - self.base, log_end, clients);
-        for span in (clients.cx.arena.records.history).spans(term, offsets.clone()) {
+        for span in clients
+            .cx
+            .arena
+            .records
+            .history
+            .spans(term, offsets.clone())
+        {
             self.forward(span, clients);
         }
         self.send(term, offsets, clients);
@@ -161,9 +171,13 @@ impl MirrorPartition {
     fn send(&self, term: TermId, mut offsets: Range<Offset>, clients: &mut MirrorClients<'_>) {
         while !offsets.is_empty() {
             let (end, bytes) = clients.cx.arena.records.equal_sizes(term, offsets.clone());
-            let records = (self.backlog).records(offsets.start - self.base, end - self.base);
+            let records = self
+                .backlog
+                .records(offsets.start - self.base, end - self.base);
             let (target, bytes) = (self.stream.partition, self.record_bytes.unwrap_or(bytes));
-            (clients.producer).send(target, records as u32, bytes, &mut clients.cx);
+            clients
+                .producer
+                .send(target, records as u32, bytes, &mut clients.cx);
             offsets.start = end;
         }
     }
@@ -203,7 +217,9 @@ impl MirrorPartition {
         for offset in Vec::from_iter(records.map(|record| self.offset_of(record))) {
             self.has_gone_back |= self.task.in_flight_records().next() != Some((offset, false));
             self.task.acknowledged(offset);
-            (self.meters.iter_mut()).for_each(|it| it.lag.replicated(offset, now));
+            for it in &mut self.meters {
+                it.lag.replicated(offset, now);
+            }
         }
     }
 
@@ -218,15 +234,20 @@ impl MirrorPartition {
     pub(super) fn stop(&mut self, is_final: bool, clients: &mut MirrorClients<'_>) {
         self.add_committed(clients);
         // The response to a fetch in flight must not count as read.
-        (clients.consumer).seek(self.source, self.base + self.task.position());
+        clients
+            .consumer
+            .seek(self.source, self.base + self.task.position());
         self.next_record = clients.producer.records_accepted(self.stream.partition);
-        (self.next_for_backlog, self.has_ended) = (self.next_record, is_final);
+        self.next_for_backlog = self.next_record;
+        self.has_ended = is_final;
         self.task = SourceTask::start(self.flushed_offset, 0);
     }
 
     pub(super) fn start(&mut self, at_end: bool, clients: &mut MirrorClients<'_>) {
         for meter in &mut self.meters {
-            (meter.lag).task_started(self.flushed_offset, clients.now().into());
+            meter
+                .lag
+                .task_started(self.flushed_offset, clients.now().into());
             meter.inputs = None;
         }
         let offset = match self.flushed_offset {

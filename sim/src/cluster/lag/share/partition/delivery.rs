@@ -53,12 +53,12 @@ impl Partition {
     ) {
         let (rules, log, records) = (self.spec.settings.rules, self.log, &cx.arena.records);
         let taken = response.acquired.iter().map(|it| it.last + 1 - it.first);
-        let max_records = match rules.fetch_has_record_limit() {
-            true => self
-                .spec
+        let max_records = if rules.fetch_has_record_limit() {
+            self.spec
                 .max_records
-                .saturating_sub(taken.sum::<Offset>() as u32),
-            false => u32::MAX,
+                .saturating_sub(taken.sum::<Offset>() as u32)
+        } else {
+            u32::MAX
         };
         let end = log.high_watermark;
         let (count, _) = records.fit(log.term, from..end, max_bytes);

@@ -485,10 +485,8 @@ impl Partition {
         self.premises.writes_in_flight -= 1;
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
         if is_current {
-            let (start, finished_end) = (
-                self.leader.start_offset(),
-                self.end_of(RecordState::is_terminal),
-            );
+            let start = self.leader.start_offset();
+            let finished_end = self.end_of(RecordState::is_terminal);
             self.leader.complete_write(write.number, written);
             self.check_advance(start, finished_end);
         }
