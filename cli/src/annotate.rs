@@ -28,17 +28,20 @@ impl OutputOptions {
         if self.quiet {
             document
                 .sections
-                .retain(|it| ["findings", "commands", "checks"].contains(&it.id));
+                .retain(|it| ["findings", "checks"].contains(&it.id));
         }
         if self.format == Format::Json {
-            document.data = json!(results);
-            document.data["scenario"] = results.plan.scenario.name().into();
-            document.data["version"] = isrlab_runner::VERSION.into();
-            document.data["command"] = results.plan.command().into();
-            for (name, value) in extra.as_object().into_iter().flatten() {
-                document.data[name] = value.clone();
+            let command = json!({
+                "scenario": results.plan.scenario.name(),
+                "version": isrlab_runner::VERSION,
+                "command": results.plan.command(),
+                "folder": folder.map(|it| it.path().display().to_string()),
+            });
+            for mut fields in [json!(results), command, extra] {
+                for (name, value) in fields.as_object_mut().into_iter().flatten() {
+                    document.data[name] = value.take();
+                }
             }
-            document.data["folder"] = json!(folder.map(|it| it.path().display().to_string()));
         }
         self.report(document, results.checks)
     }
@@ -52,10 +55,11 @@ impl OutputOptions {
             document.verdict.status = Outcome::of(&checks).into();
             document
                 .verdict
-                .findings
+                .remarks
                 .push("The JUnit file could not be written.".to_owned());
         }
-        let (outcome, code) = (Outcome::of(&checks), Outcome::of(&checks).exit_code());
+        let outcome = Outcome::of(&checks);
+        let code = outcome.exit_code();
         let text = match self.format {
             Format::Text if self.quiet && outcome <= Outcome::Tolerated => String::new(),
             Format::Text => document.text(),

@@ -6,12 +6,11 @@ use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, PANIC};
 use isrlab_runner::shrink::{checks, shrink};
-use isrlab_runner::{CheckKind, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckKind, Control, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{Layer, Scenario};
 
 use crate::interrupt;
-use crate::shrink::{story_of, unjudged};
 
 /// The end of the name of an example as it was drawn.
 pub(crate) const FOUND: &str = ".found.toml";
@@ -23,10 +22,11 @@ pub(crate) const FOUND: &str = ".found.toml";
 pub(crate) fn save(
     results: &mut Results,
     folder: &mut Folder,
-    shrinks: bool,
+
     note: &(dyn Fn(&str) + Sync),
 ) -> Result<(), RunError> {
-    let (shrinks, plan) = (shrinks && results.is_complete(), &results.plan);
+    let plan = &results.plan;
+    let shrinks = !plan.no_shrink && results.is_complete();
     let Some(examples) = results.search.as_mut().map(|search| &mut search.examples) else {
         return Ok(());
     };
@@ -79,7 +79,7 @@ pub(crate) fn save(
                     &it,
                     &it.profiles()[0],
                     &example.finding,
-                    &interrupt::catch(),
+                    Control::without_progress(&interrupt::catch()),
                 )
             });
             let shrunk =
@@ -91,7 +91,7 @@ pub(crate) fn save(
         let Some(shrunk) = shrunk else { continue };
         let [name, page] = [".toml", ".story.md"].map(|end| example.files[0].replace(FOUND, end));
         folder.add(&page)?;
-        write_shrunk(&shrunk, story_of(&shrunk)?, &folder.add(&name)?, false)?;
+        write_shrunk(&shrunk, &folder.add(&name)?, false)?;
         example.files.insert(0, name);
         (example.other_seeds, example.fails_without_faults) =
             (shrunk.other_seeds, shrunk.fails_without_faults);
@@ -121,8 +121,7 @@ fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
         profile,
         &example.finding,
         &checks(&scenario, profile)?,
-        false,
-        unjudged,
+        example.fails_without_faults,
     )?;
     let file = ScenarioFile {
         about: Some(story.text()),

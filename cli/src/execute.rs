@@ -91,9 +91,7 @@ impl RunOptions {
         })?;
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
-            examples::save(&mut results, folder, !plan.no_shrink, &|line| {
-                self.output.note(line)
-            })?;
+            examples::save(&mut results, folder, &|line| self.output.note(line))?;
             write_checks(folder, &results)?;
             figures = figure::figures(&results, &details);
             for (name, svg) in figures.iter().map(figure::Figure::svg_file) {

@@ -4,12 +4,10 @@ use std::path::PathBuf;
 
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
-use isrlab_reports::story::ShrunkFiles;
-use isrlab_reports::story::{Story, write_shrunk};
-use isrlab_runner::shrink::{Shrunk, checks, shrink_with};
+use isrlab_reports::story::{ShrunkFiles, write_shrunk};
+use isrlab_runner::shrink::{self, checks};
 use isrlab_runner::{CheckKind, EXPECTATION, ExitCode, Finding, RunError, Status};
 use isrlab_scenarios::{ByDefault, Scenario};
-use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::Format;
@@ -60,9 +58,9 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
         .into());
     }
     let shrunk = with_progress(!args.quiet, |control| {
-        shrink_with(&scenario, &profile, &finding, control)
+        shrink::shrink(&scenario, &profile, &finding, control)
     })?;
-    let files = write_shrunk(&shrunk, story_of(&shrunk)?, &path, args.expect)?;
+    let files = write_shrunk(&shrunk, &path, args.expect)?;
     let code = match shrunk.other_seeds {
         Some(_) => ExitCode::Held,
         None => ExitCode::Inconclusive,
@@ -126,32 +124,4 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
             scenario.seed()
         ),
     }))
-}
-
-/// Repeats a run for its story.
-pub(crate) fn unjudged(
-    spec: &ClusterSpec,
-    seed: u64,
-    observer: &mut dyn Observer,
-) -> Option<RunSummary> {
-    isrlab_runner::simulate(spec, seed, None, observer, &mut |_| true).ok()?
-}
-
-pub(crate) fn story_of(shrunk: &Shrunk) -> Result<Story, RunError> {
-    let Shrunk {
-        scenario,
-        profile,
-        finding,
-        checks,
-        fails_without_faults,
-        ..
-    } = shrunk;
-    Story::of(
-        scenario,
-        profile,
-        finding,
-        checks,
-        *fails_without_faults,
-        unjudged,
-    )
 }

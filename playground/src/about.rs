@@ -78,7 +78,7 @@ pub(crate) fn add_model_violation(results: &Results, verdict: &mut Verdict) {
     {
         let headline = format!("Under {profile}, {violation}");
         let previous = std::mem::replace(&mut verdict.headline, headline);
-        verdict.findings.insert(0, previous + ".");
+        verdict.remarks.insert(0, previous + ".");
         verdict.status = Status::Failed;
     }
 }

@@ -243,7 +243,7 @@ fn run_scenario(
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
     let mut document = document::runs(&results, &details, &[], None);
     // The scenario's summary may not describe the edited text.
-    document.verdict.findings.clear();
+    document.verdict.remarks.clear();
     about::add_model_violation(&results, &mut document.verdict);
     let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
     let playbacks = details.runs.iter().map(|run| Playback::of(run, &plan));

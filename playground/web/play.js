@@ -280,7 +280,7 @@
     showProfiles();
     showSetting();
     $("title").textContent = response.title;
-    $("verdict").innerHTML = $("findings").innerHTML = response.verdict;
+    $("verdict").innerHTML = $("full-verdict").innerHTML = response.verdict;
     $("verdict").title = $("verdict").querySelector(".headline span:last-child").textContent;
     $("time").max = duration_ms;
     render("difference", controls.differences(playbacks));

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::fuzz::is_counter;
 use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunError};
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -14,7 +15,8 @@ use crate::wording::{clause, evidence};
 /// GitHub shows no more than ten errors of a step.
 const SHOWN_MAX: usize = 10;
 
-/// Writes a JUnit report with a suite for each profile, and a test case for each check except harms. It has no times or dates.
+/// Writes a JUnit report with a suite for each profile, and a test case for each check except harms and
+/// the counters of a search. It has no times or dates.
 ///
 /// # Errors
 /// If the file cannot be written.
@@ -22,7 +24,7 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
     let mut report = Report::new(format!("isrlab {name}"));
     let checks = checks
         .iter()
-        .filter(|total| total.check.kind != CheckKind::Harm);
+        .filter(|total| total.check.kind != CheckKind::Harm && !is_counter(&total.check));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
         let profile = if profile.is_empty() {
             "command"

@@ -10,7 +10,7 @@ use isrlab_runner::fuzz::{
     BATCH_SEEDS, CAMPAIGN_SEEDS, Corpus, Coverage, Generator, random_cluster,
 };
 use isrlab_runner::shrink::{checks, shrink};
-use isrlab_runner::{CheckKind, Finding, Plan, cores, parallel, run};
+use isrlab_runner::{CheckKind, Control, Finding, Plan, cores, parallel, run};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -183,7 +183,13 @@ fn print_row(target: &Target) {
     };
     let example = guided.as_ref().or(uniform.as_ref()).map(|hit| {
         let stop = &AtomicBool::new(false);
-        let shrunk = shrink(&hit.scenario, &target.profile, &hit.finding, stop).expect("it fails");
+        let shrunk = shrink(
+            &hit.scenario,
+            &target.profile,
+            &hit.finding,
+            Control::without_progress(stop),
+        )
+        .expect("it fails");
         let (before, after) = (shrunk.before, shrunk.after);
         let property = &hit.finding.property;
         format!(

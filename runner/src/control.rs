@@ -32,7 +32,15 @@ pub struct Control<'a> {
     pub progress: &'a (dyn Fn(&Progress) + Sync),
 }
 
-impl Control<'_> {
+impl<'a> Control<'a> {
+    /// Creates a control that only interrupts.
+    pub fn without_progress(stop: &'a AtomicBool) -> Self {
+        Control {
+            stop,
+            progress: &|_| {},
+        }
+    }
+
     /// Whether an interrupt was requested.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)

@@ -35,7 +35,12 @@ pub(crate) fn checks(
         let place = scenario.location_of(expectation);
         checks.push(Check {
             place,
-            ..Check::new(CheckKind::Expectation, expectation.that(), status, evidence)
+            ..Check::new(
+                CheckKind::Expectation,
+                expectation.sentence(),
+                status,
+                evidence,
+            )
         });
     }
     checks.extend(summary.exercised.faults.iter().map(|(name, count)| {

@@ -72,15 +72,14 @@ impl<'a> Parts<'a> {
     }
 
     fn new(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Self {
-        let (runs_resumed, runs_done, virtual_ns_done, seeds_in_budget) = Default::default();
         Parts {
             plan,
             control,
             folder,
-            runs_resumed,
-            runs_done,
-            virtual_ns_done,
-            seeds_in_budget,
+            runs_resumed: 0,
+            runs_done: AtomicUsize::new(0),
+            virtual_ns_done: AtomicU64::new(0),
+            seeds_in_budget: None,
         }
     }
 
@@ -306,14 +305,7 @@ impl<'a> Parts<'a> {
 /// If the input is invalid or of another version, or a cell cannot be simulated.
 pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
     let (plan, stop) = (Plan::from_json(plan)?, AtomicBool::new(false));
-    let parts = Parts::new(
-        &plan,
-        Path::new(""),
-        Control {
-            stop: &stop,
-            progress: &|_| {},
-        },
-    );
+    let parts = Parts::new(&plan, Path::new(""), Control::without_progress(&stop));
     let part = serde_json::from_str::<Part>(part)
         .ok()
         .filter(|part| part.number < parts.count());

@@ -72,8 +72,18 @@ class Result:
         return self.data["verdict"]
 
     @property
-    def findings(self) -> list[str]:
-        return self.data.get("findings", [])
+    def remarks(self) -> list[str]:
+        """The sentences below the verdict."""
+        return self.data["remarks"]
+
+    @property
+    def findings(self) -> list[dict[str, str]]:
+        """The `kind`, `property`, `cause` and `outcome` of each violation, the most serious first.
+
+        Allowed and expected ones have the outcome `tolerated`. Raises `KeyError` unless the result is
+        of `replay`, `sweep` or `fuzz`.
+        """
+        return self.data["findings"]
 
     @property
     def held(self) -> bool:
@@ -82,6 +92,7 @@ class Result:
 
     @property
     def tables(self) -> list[str]:
+        """The names that `table` accepts."""
         return sorted(file.stem for file in self.folder.glob("*.csv"))
 
     def table(self, name: str) -> Any:
@@ -116,7 +127,7 @@ def sweep(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
     """
     if isinstance(vary, Mapping):
         vary = {
-            key: values if isinstance(values, str) else ",".join(map(str, values))
+            key: values if isinstance(values, str) else ",".join(map(_format_value, values))
             for key, values in vary.items()
         }
     return _run("sweep", scenario, vary=vary, **options)
@@ -125,7 +136,7 @@ def sweep(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
 def fuzz(scenario: Scenario | None = None, **options: Any) -> Result:
     """Searches for failures with random faults. Without a scenario the clusters are random too.
 
-    Pass `seeds=10_000` or `budget="5m"`. `table("checks")` has the findings, and
+    Pass `seeds=10_000` or `budget="5m"`. `findings` has the violations, and
     `data["search"]["examples"]` their files.
     """
     return _run("fuzz", [] if scenario is None else scenario, **options)

@@ -211,10 +211,7 @@ impl Scenario {
 }
 
 fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
-    plan.check(Control {
-        stop: &AtomicBool::new(false),
-        progress: &|_| (),
-    })?;
+    plan.check(Control::without_progress(&AtomicBool::new(false)))?;
     let records = parallel(plan.threads, plan.runs(), |number| {
         let (cell, seed) = plan.run(number);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)

@@ -87,8 +87,14 @@ fn an_allowed_loss_fails_only_with_strict() {
     let search = "isrlab fuzz c.toml --seeds 20 --no-shrink --set producer.p.acks=1";
     lab.run_line(search)
         .code(0)
+        .out_has("! 20 runs found a loss that the settings allow (cause: acks=1)")
         .out_has("! committed-is-kept")
         .out_has("--strict fails");
+    let json = lab.run_line(&format!("{search} --format json")).json();
+    let finding = serde_json::json!({
+        "kind": "allowed-loss", "property": "committed-is-kept", "cause": "acks=1", "outcome": "tolerated",
+    });
+    assert_eq!(json["findings"][0], finding);
     lab.run_line(&format!("{search} --strict"))
         .code(1)
         .out_has("--allow acks=1");
@@ -107,10 +113,15 @@ fn a_failure_that_needs_the_full_load_is_found() {
     let search =
         "isrlab fuzz c.toml --no-shrink --set producer.p.acks=1 --set producer.p.rate=100/s";
     let got = lab
-        .run_line(&format!("{search} --seeds 40 --out f"))
+        .run_line(&format!("{search} --seeds 40 --out f --junit j.xml"))
         .code(1);
     let checks = lab.read("f/checks.csv");
     assert!(checks.contains(",thin runs,"), "{}", got.shown());
+    let junit = lab.read("j.xml");
+    assert!(
+        !junit.contains("thin runs") && !junit.contains("runs as written"),
+        "{junit}"
+    );
     assert!(!checks.contains("with a finding"), "{checks}");
     lab.run_line("isrlab replay f/expectation.found.toml")
         .code(1);

@@ -100,6 +100,7 @@ fn replay() {
         &[
             "version",
             "verdict",
+            "remarks",
             "findings",
             "scenario",
             "outcome",

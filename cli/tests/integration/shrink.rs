@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_reports::story::Story;
-use isrlab_runner::shrink::{Shrunk, checks, shrink, shrink_with};
+use isrlab_runner::shrink::{Shrunk, checks, shrink};
 use isrlab_runner::{Control, Finding};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{BrokerRef, FaultKind};
@@ -42,7 +42,13 @@ fn first_finding(text: &str) -> (Scenario, Finding) {
 fn shrunk(text: &str) -> Shrunk {
     let (scenario, finding) = first_finding(text);
     let profile = &scenario.profiles()[0];
-    let shrunk = shrink(&scenario, profile, &finding, &AtomicBool::new(false)).unwrap();
+    let shrunk = shrink(
+        &scenario,
+        profile,
+        &finding,
+        Control::without_progress(&AtomicBool::new(false)),
+    )
+    .unwrap();
     let text = shrunk.scenario.source_text();
     let reloaded = Scenario::parse(text, "shrunk").unwrap();
     assert!(
@@ -145,7 +151,7 @@ fn an_interrupt_returns_the_best_so_far() {
         stop: &stop,
         progress: &|progress| stop.store(progress.runs_done >= 25, Ordering::Relaxed),
     };
-    let result = shrink_with(&scenario, profile, &finding, control).unwrap();
+    let result = shrink(&scenario, profile, &finding, control).unwrap();
     assert_eq!(
         (result.runs, result.is_complete, result.other_seeds),
         (25, false, None)
@@ -220,9 +226,6 @@ fn a_failed_expectation_keeps_its_question() {
         &result.finding,
         &result.checks,
         result.fails_without_faults,
-        |spec, seed, observer| {
-            isrlab_runner::simulate(spec, seed, None, observer, &mut |_| true).unwrap()
-        },
     );
     let story = story.unwrap().paragraphs.concat();
     for part in [
@@ -231,6 +234,38 @@ fn a_failed_expectation_keeps_its_question() {
         "broker 3 is unfenced",
     ] {
         assert!(story.contains(part), "{story}");
+    }
+}
+
+#[test]
+fn a_story_says_that_it_leaves_out_other_partitions() {
+    let ending = |text: &str| {
+        let (scenario, finding) = first_finding(text);
+        let profile = &scenario.profiles()[0];
+        let checks = checks(&scenario, profile).unwrap();
+        let story = Story::of(&scenario, profile, &finding, &checks, false);
+        story.unwrap().paragraphs.pop().unwrap()
+    };
+    let cluster = r#"
+        title = "The leader of three partitions is cut off"
+        duration = "40s"
+        compare = "kafka-4.4"
+        brokers = 2
+        topic = [{ name = "a", replicas = [[1, 2], [1, 2], [1, 2]] }]
+        fault = [{ name = "x", kind = "partition", from = [1], to = [2, "controller"], at = "3s", for = "15s" }]
+        "#;
+    for (table, wanted) in [
+        (
+            "expect = [{ that = 'calm', holds = 'isr_shrinks == 0' }]",
+            "only a-0. They leave out 2 other partitions with 2 ISR shrinks.",
+        ),
+        (
+            "producer = [{ name = 'p', rate = '9/s', acks = '1', partition = 'round-robin' }]",
+            "but the result includes 2 other partitions.",
+        ),
+    ] {
+        let ending = ending(&format!("{cluster}{table}"));
+        assert!(ending.ends_with(wanted), "{ending}");
     }
 }
 

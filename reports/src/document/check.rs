@@ -132,7 +132,7 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
     let changed = check
         .matrix
         .iter()
-        .filter(|result| check.survey && !result.as_expected);
+        .filter(|result| check.survey && result.comparison.is_changed());
     let changed: Vec<String> = changed
         .map(|result| {
             format!(
@@ -177,7 +177,7 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
     Verdict {
         status: outcome.into(),
         headline,
-        findings: lines,
+        remarks: lines,
     }
 }
 
@@ -211,7 +211,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
         .text("property", |result| result.property.to_owned())
         .text("result", |result| {
             let mut text = describe(result);
-            if !result.as_expected {
+            if result.comparison.is_changed() {
                 text += &format!("; {}", result.comparison);
             }
             Cell {

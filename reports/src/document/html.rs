@@ -60,8 +60,8 @@ impl Verdict {
     pub fn markup(&self) -> Markup {
         html! { div class={ "verdict " (self.status.css_class()) } {
             p.headline { (self.status) " " span { (self.headline) } }
-            @if !self.findings.is_empty() {
-                ul { @for finding in &self.findings { li { (finding) } } }
+            @if !self.remarks.is_empty() {
+                ul { @for remark in &self.remarks { li { (remark) } } }
             }
         } }
     }

@@ -104,7 +104,7 @@ impl<'a> View<'a> {
             verdict: Verdict {
                 status: Status::Unmarked,
                 headline: self.headline(),
-                findings: self.findings(),
+                remarks: self.remarks(),
             },
             sections: non_empty(sections),
             data: json!({
@@ -174,18 +174,18 @@ impl<'a> View<'a> {
     }
 
     /// Returns the sentences that qualify the headline.
-    fn findings(&self) -> Vec<String> {
+    fn remarks(&self) -> Vec<String> {
         let Logs {
             input,
             history,
             truncations,
         } = self.logs;
-        let (counts, mut findings) = (self.summary.isr_changes, Vec::new());
+        let (counts, mut remarks) = (self.summary.isr_changes, Vec::new());
         let largest = truncations
             .iter()
             .filter_map(|it| Some((it.records?, it)))
             .max_by_key(|(records, _)| *records);
-        findings.extend(largest.map(|(records, it)| {
+        remarks.extend(largest.map(|(records, it)| {
             let records = counted(records, "record");
             format!(
                 "The largest known truncation removed {records} of {} on broker {}.",
@@ -194,7 +194,7 @@ impl<'a> View<'a> {
             )
         }));
         let mut add = |total: usize, one: &str, many: &str, rest: &str| {
-            findings.extend((total > 0).then(|| format!("{} {rest}", plural(total, one, many))));
+            remarks.extend((total > 0).then(|| format!("{} {rest}", plural(total, one, many))));
         };
         let below = truncations.iter().filter(|it| it.high_watermark.is_some());
         add(
@@ -259,17 +259,17 @@ impl<'a> View<'a> {
             "no date and time.",
         );
         if partitions.iter().any(|it| it.leader_epoch.is_none()) {
-            findings.push(
+            remarks.push(
                 "The leader epochs of some partitions are missing. They are in state-change.log."
                     .to_owned(),
             );
         }
-        findings.push(format!(
+        remarks.push(format!(
             "Not understood: {} of {}.",
             count(input.lines_not_understood),
             counted(input.lines, "line")
         ));
-        findings
+        remarks
     }
 
     /// Formats a time. It has no date if the logs are of one day.
@@ -468,9 +468,9 @@ impl<'a> View<'a> {
                     let earlier = earlier
                         .iter()
                         .map(|(kind, times)| format!("{kind} {times}× earlier"));
-                    let last = last
-                        .iter()
-                        .map(|change| format!("{}\u{a0}{}", change.kind, self.time(change.time_ms)));
+                    let last = last.iter().map(|change| {
+                        format!("{}\u{a0}{}", change.kind, self.time(change.time_ms))
+                    });
                     earlier.chain(last).join(", ")
                 });
         })

@@ -90,7 +90,7 @@ pub struct Verdict {
     /// The main result, as plain text.
     pub headline: String,
     /// Further sentences, shown below the headline.
-    pub findings: Vec<String>,
+    pub remarks: Vec<String>,
 }
 
 /// A titled part of a document.
@@ -216,11 +216,11 @@ impl Item {
 }
 
 impl Document {
-    /// Returns `data`, with the headline and findings of the verdict added.
+    /// Returns `data`, with the headline and remarks of the verdict added.
     pub fn json(&self) -> Value {
         let mut data = self.data.clone();
         data["verdict"] = self.verdict.headline.as_str().into();
-        data["findings"] = self.verdict.findings.clone().into();
+        data["remarks"] = self.verdict.remarks.clone().into();
         data
     }
 }

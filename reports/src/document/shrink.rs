@@ -24,7 +24,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         });
     let cut = (!shrunk.is_complete)
         .then(|| "The search ended early. Shrink the result again to continue.".to_owned());
-    let findings = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];
+    let remarks = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];
     let file_blocks = [
         Block::definitions([
             ("scenario", scenario.to_string()),
@@ -55,7 +55,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
                 Status::Inconclusive
             },
             headline: story.headline.clone(),
-            findings: findings.into_iter().flatten().collect(),
+            remarks: remarks.into_iter().flatten().collect(),
         },
         sections: vec![
             Section::new("story", "Story", story.paragraphs.iter().map(Block::text)),

@@ -24,7 +24,7 @@ impl Document {
             0,
             2,
         );
-        out.extend(verdict.findings.iter().map(|finding| wrap(finding, 2, 4)));
+        out.extend(verdict.remarks.iter().map(|remark| wrap(remark, 2, 4)));
         out.extend(self.sections.iter().map(section));
         out
     }

@@ -149,7 +149,9 @@ impl<'a> MetricPlot<'a> {
         } = grid.results;
         let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
         let expectations = plan.scenario.expectations().iter().filter(|it| {
-            let checked = checks.iter().filter(|total| total.check.name == it.that());
+            let checked = checks
+                .iter()
+                .filter(|total| total.check.name == it.sentence());
             checked.filter_map(|total| total.cell).dedup().count() == cells.len()
         });
         let limits = expectations.filter_map(|it| it.bounds(metric)).collect();

@@ -102,7 +102,7 @@ impl<'a> Grid<'a> {
             .scenario
             .expectations()
             .iter()
-            .filter(|it| is_checked(CheckKind::Expectation, it.that()));
+            .filter(|it| is_checked(CheckKind::Expectation, it.sentence()));
         let mut metrics = plan
             .plots
             .iter()

@@ -7,9 +7,9 @@ mod write;
 use std::cmp::Reverse;
 
 use isrlab_runner::layout::Layout;
-use isrlab_runner::{Check, Finding, RunError, Violation};
+use isrlab_runner::{Check, Finding, RunError, Violation, simulate};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Change, ClusterSpec, Observer, RunSummary};
+use isrlab_sim::cluster::Change;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
@@ -44,11 +44,8 @@ pub struct Story {
     pub(crate) diagram: String,
 }
 
-/// Runs a cluster with a seed and an observer; `None` if the run does not reach its end.
-pub type Simulate = fn(&ClusterSpec, u64, &mut dyn Observer) -> Option<RunSummary>;
-
 impl Story {
-    /// `checks` are those of the scenario's run. `simulate` repeats that run.
+    /// `checks` are those of the scenario's run. This repeats the run, to record its events.
     ///
     /// # Errors
     /// If the scenario is invalid under its profile, or the checks do not have the finding.
@@ -58,7 +55,6 @@ impl Story {
         finding: &Finding,
         checks: &[Check],
         fails_without_faults: bool,
-        simulate: Simulate,
     ) -> Result<Story, RunError> {
         let spec = (scenario.cluster_spec(profile)).map_err(RunError::refused)?;
         let check = checks
@@ -71,8 +67,8 @@ impl Story {
         let mut log = RunLog::new(Layout::of(&spec).into())
             .with_writes()
             .with_samples(spec.duration, 1);
-        let summary = simulate(&spec, scenario.seed(), &mut log)
-            .ok_or_else(|| RunError::refused("the run did not finish"))?;
+        let summary = simulate(&spec, scenario.seed(), None, &mut log, &mut |_| true)?
+            .ok_or(RunError::Interrupted)?;
         let run = LoggedRun {
             log: &log,
             spec: &spec,
@@ -93,11 +89,13 @@ impl Story {
         let steps = steps_to(run, check, partition);
         let (drawn, _) = moments(&steps, Weight::Process, 2 * MOMENTS_MAX);
         let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
-        let (headline, ending) = match violation {
+        let (headline, mut ending) = match violation {
             Some(violation) => describe_violation(check, violation),
             None => describe_expectation(check, fails_without_faults, wait.as_ref()),
         };
-        let mut paragraphs = Vec::from_iter(opening(run, index_of(run, partition)));
+        let index = index_of(run, partition);
+        ending += &other_partitions(run, index, violation);
+        let mut paragraphs = Vec::from_iter(opening(run, index));
         paragraphs.extend((omitted > 0).then(|| "(Some earlier steps are left out.)".to_owned()));
         paragraphs.extend(moments.iter().map(|moment| sentences_of(moment)));
         paragraphs.push(ending);
@@ -172,6 +170,27 @@ fn opening(run: LoggedRun<'_>, partition: usize) -> Option<String> {
             all.first()?
         ),
     })
+}
+
+/// Returns a sentence about the partitions that can add to the result, but are not in the story; may be empty.
+fn other_partitions(run: LoggedRun<'_>, shown: usize, violation: Option<&Violation>) -> String {
+    let names = &run.log.layout.partitions;
+    let total = violation.map_or(names.len() as u64, |it| it.partitions);
+    if total <= 1 {
+        return String::new();
+    }
+    let others = counted(total - 1, "other partition");
+    let start = format!(" The steps above show only {}", names[shown]);
+    if violation.is_some() {
+        return format!("{start}, but the result includes {others}.");
+    }
+    let mut histories = run.log.partitions(run.summary.duration_ns);
+    histories.remove(shown);
+    let shrinks: u64 = histories.iter().map(|it| it.shrinks).sum();
+    format!(
+        "{start}. They leave out {others} with {}.",
+        counted(shrinks, "ISR shrink")
+    )
 }
 
 /// Returns the headline and the last paragraph.

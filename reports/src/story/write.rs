@@ -35,10 +35,16 @@ impl ShrunkFiles {
 /// If the folder cannot be created, or a file cannot be written.
 pub fn write_shrunk(
     shrunk: &Shrunk,
-    story: Story,
     path: &Path,
     expects_violations: bool,
 ) -> Result<ShrunkFiles, RunError> {
+    let story = Story::of(
+        &shrunk.scenario,
+        &shrunk.profile,
+        &shrunk.finding,
+        &shrunk.checks,
+        shrunk.fails_without_faults,
+    )?;
     let mut file = match expects_violations {
         true => shrunk.file_expecting_violations(),
         false => shrunk.scenario.file().clone(),

@@ -41,6 +41,10 @@ pub(super) const THIN: &str = "thin runs";
 pub const THIN_FINDING: &str = "thin runs with a finding";
 /// The evidence of such a check, unless the finding is allowed.
 pub(super) const FAILS: &str = "it fails the search if it is confirmed";
+/// The name of the check that counts the thin runs that ended in an error. Its evidence is the first error.
+pub const THIN_REFUSED: &str = "thin runs that could not be simulated";
+/// The name of the check of a run that ended in an error.
+const REFUSED: &str = "a scenario could not be simulated";
 /// Begins the evidence of a bug of isrlab that only a thin run had.
 const IN_THIN_RUN: &str = "in a thin run: ";
 
@@ -138,7 +142,10 @@ impl Attempt {
             attempt.scenario = Some(cell.scenario.clone());
             let mut indexes = Vec::new();
             match (limits.random_cluster != Some(true)).then(|| thin(&cell, limits)) {
-                Some(Ok(thin)) if wants_thin => ((cell, indexes), attempt.is_thin) = (thin, true),
+                Some(Ok(thin)) if wants_thin => {
+                    (cell, indexes) = thin;
+                    attempt.is_thin = true;
+                }
                 Some(thin) => attempt
                     .checks
                     .push(counter(AS_WRITTEN, &thin.err().unwrap_or_default())),
@@ -158,7 +165,7 @@ impl Attempt {
             }
             Ok(Err(reason)) => attempt.checks.push(Check::new(
                 CheckKind::Premise,
-                "a scenario could not be simulated",
+                REFUSED,
                 Status::NotTested,
                 reason.to_string(),
             )),
@@ -174,6 +181,12 @@ impl Attempt {
 /// Returns a check that only counts runs.
 fn counter(name: &str, evidence: &str) -> Check {
     Check::new(CheckKind::Premise, name, Status::Held, evidence)
+}
+
+/// Whether a check only counts the runs of a search, and so tests nothing.
+pub fn is_counter(check: &Check) -> bool {
+    check.kind == CheckKind::Premise
+        && [AS_WRITTEN, THIN, THIN_FINDING, THIN_REFUSED].contains(&check.name.as_str())
 }
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
@@ -245,47 +258,55 @@ impl Campaign {
                 })?;
                 repeats.extend(next.into_iter().zip(done));
             }
+            let repeat = repeats.remove(&self.runs).filter(|_| needs_repeat);
+            if needs_repeat && repeat.is_none() {
+                // The repetition was interrupted.
+                break;
+            }
             if run.is_thin {
-                let findings = Finding::all_in(&run.checks);
-                let mut failures = run.checks.clone();
-                failures.retain(|check| check.outcome(plan.strict) >= Outcome::Failed);
-                if !needs_repeat {
-                    run.checks = Vec::from_iter(
-                        run.checks.into_iter().filter_map(|it| self.of_thin_run(it)),
-                    );
-                    run.checks.push(counter(THIN, ""));
-                } else if let Some(repeat) = repeats.remove(&self.runs) {
-                    run.checks = repeat.checks;
-                } else {
-                    // The repetition was interrupted.
-                    break;
-                }
-                let failing = Finding::all_in(&failures);
-                for finding in findings {
-                    let evidence = if failing.contains(&finding) {
-                        FAILS
-                    } else {
-                        ""
-                    };
-                    run.checks.push(Check {
-                        cause: finding.to_string(),
-                        ..counter(THIN_FINDING, evidence)
-                    });
-                }
-                // A bug of isrlab needs no confirmation.
-                for mut check in failures {
-                    if check.kind == CheckKind::SelfCheck
-                        && needs_repeat
-                        && run.checks.iter().all(|it| it.key() != check.key())
-                    {
-                        check.evidence.insert_str(0, IN_THIN_RUN);
-                        run.thin_bugs.push(check);
-                    }
-                }
+                self.replace_thin_checks(&mut run, repeat, plan.strict);
             }
             self.add(run, plan, number, first_seed + self.runs as u64);
         }
         Ok(())
+    }
+
+    /// Gives a thin run the checks of its `repeat` as written, if it has one, and counts its own results.
+    fn replace_thin_checks(&self, run: &mut Attempt, repeat: Option<Attempt>, strict: bool) {
+        let thin = std::mem::take(&mut run.checks);
+        let mut failures = thin.clone();
+        failures.retain(|check| check.outcome(strict) >= Outcome::Failed);
+        let findings = Finding::all_in(&thin);
+        let failing = Finding::all_in(&failures);
+        if let Some(repeat) = repeat {
+            run.checks = repeat.checks;
+            if let Some(refusal) = thin.iter().find(|it| it.name == REFUSED) {
+                run.checks.push(counter(THIN_REFUSED, &refusal.evidence));
+            }
+            // A bug of isrlab needs no confirmation.
+            for mut check in failures {
+                if check.kind == CheckKind::SelfCheck
+                    && run.checks.iter().all(|it| it.key() != check.key())
+                {
+                    check.evidence.insert_str(0, IN_THIN_RUN);
+                    run.thin_bugs.push(check);
+                }
+            }
+        } else {
+            run.checks = Vec::from_iter(thin.into_iter().filter_map(|it| self.of_thin_run(it)));
+            run.checks.push(counter(THIN, ""));
+        }
+        for finding in findings {
+            let evidence = if failing.contains(&finding) {
+                FAILS
+            } else {
+                ""
+            };
+            run.checks.push(Check {
+                cause: finding.to_string(),
+                ..counter(THIN_FINDING, evidence)
+            });
+        }
     }
 
     /// Returns what remains of a check of a seed that only ran thin.
@@ -426,7 +447,7 @@ fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> 
                 .scenario
                 .expectations()
                 .iter()
-                .find(|it| it.that() == check.name);
+                .find(|it| it.sentence() == check.name);
             check.place = written.map_or(String::new(), |it| plan.scenario.location_of(it));
         }
         _ => {}
@@ -559,6 +580,24 @@ fuzz.kinds = ['crash', 'pause']";
         let results = search(panics);
         assert_eq!(results.outcome(), Outcome::Bug);
         assert_eq!(results.cells[0].runs_failed, 4);
+    }
+
+    #[test]
+    fn a_thin_run_that_cannot_be_simulated_is_reported() {
+        let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
+            if cell.spec.producers[0].arrivals.rate() < 50.0 {
+                return Err(RunError::refused("as planned"));
+            }
+            Ok(Some(Default::default()))
+        });
+        let total = results
+            .checks
+            .iter()
+            .find(|it| it.check.name == THIN_REFUSED)
+            .unwrap();
+        assert_eq!((total.runs, &*total.check.evidence), (4, "as planned"));
+        assert!(!has(&results, REFUSED));
+        assert_eq!(results.search.unwrap().runs_as_written, 5);
     }
 
     #[test]

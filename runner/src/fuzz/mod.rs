@@ -10,7 +10,9 @@ mod generate;
 mod search;
 mod thin;
 
-pub use campaign::{AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, Example, PANIC, THIN_FINDING};
+pub use campaign::{
+    AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, Example, PANIC, THIN_FINDING, THIN_REFUSED, is_counter,
+};
 pub(crate) use campaign::{Campaign, check};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};

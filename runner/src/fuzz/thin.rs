@@ -34,7 +34,7 @@ pub(super) fn thin(cell: &Cell, limits: &Fuzz) -> Result<(Cell, Vec<usize>), Str
     let mut keeps_all = !spec.invariants.is_empty() || !spec.lag.mirrors.is_empty();
     for expectation in cell.scenario.expectations() {
         keeps_all |= needs_all_partitions(expectation, &spec)
-            .ok_or_else(|| format!("\"{}\" depends on the load", expectation.that()))?;
+            .ok_or_else(|| format!("\"{}\" depends on the load", expectation.sentence()))?;
     }
     let indexes = drop_partitions(&mut spec, keeps_all);
     lower_rates(&mut spec);

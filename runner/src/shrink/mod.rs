@@ -13,7 +13,6 @@ mod times;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::atomic::AtomicBool;
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
@@ -136,26 +135,12 @@ impl Shrunk {
     }
 }
 
-/// Returns the smallest scenario found that has `finding` under `profile`. Once `stop` is set, it
-/// returns the best so far.
+/// Returns the smallest scenario found that has `finding` under `profile`. After an interrupt, it
+/// returns the best so far. Progress counts towards the limit of 4,000 runs.
 ///
 /// # Errors
 /// If the scenario cannot be run, or does not have the finding.
 pub fn shrink(
-    scenario: &Scenario,
-    profile: &Profile,
-    finding: &Finding,
-    stop: &AtomicBool,
-) -> Result<Shrunk, RunError> {
-    let progress = &|_: &_| {};
-    shrink_with(scenario, profile, finding, Control { stop, progress })
-}
-
-/// Like [`shrink`], and reports its progress towards the limit of 4,000 runs.
-///
-/// # Errors
-/// As for [`shrink`].
-pub fn shrink_with(
     scenario: &Scenario,
     profile: &Profile,
     finding: &Finding,
@@ -212,7 +197,7 @@ fn prepare(
     let mut file = scenario.file_under(profile);
     let applying = scenario.expectations().iter().filter(|expectation| {
         finding.property == EXPECTATION
-            && expectation.that() == finding.cause
+            && expectation.sentence() == finding.cause
             && expectation.applies_to(profile)
     });
     let checks = match finding.property == EXPECTATION {

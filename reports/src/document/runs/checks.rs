@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use isrlab_runner::folder::FolderKind::Reproduce;
-use isrlab_runner::{CheckKind, CheckTotal, NOT_OBSERVED, Outcome, Results, Status};
+use isrlab_runner::{CheckKind, CheckTotal, Finding, NOT_OBSERVED, Outcome, Results, Status};
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item};
@@ -36,6 +36,12 @@ pub(crate) fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
     groups(results, |total| {
         total.outcome > Outcome::Passed && total.check.kind != CheckKind::Harm
     })
+}
+
+/// Returns each finding with its checks in all cells, the most serious first.
+pub(crate) fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
+    let totals = problems(results).into_iter().flatten();
+    grouped(totals.filter_map(|total| Some((Finding::of(&total.check)?, total))))
 }
 
 pub(crate) fn blocks(results: &Results) -> Vec<Block> {

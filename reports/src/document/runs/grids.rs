@@ -186,17 +186,17 @@ pub(crate) fn checked_cells(results: &Results) -> usize {
 }
 
 /// Names the passing cells if others fail, and the keys that made no difference.
-pub(crate) fn findings(grid: &Grid<'_>) -> Vec<String> {
-    let (results, mut findings) = (grid.results, Vec::new());
+pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
+    let (results, mut remarks) = (grid.results, Vec::new());
     let passing = results
         .cells
         .iter()
         .filter(|cell| cell.outcome <= Outcome::Tolerated)
         .collect_vec();
     match passing.len() {
-        _ if !results.is_complete() => return findings,
+        _ if !results.is_complete() => return remarks,
         all if all == results.cells.len() => {}
-        ..=NAMED_MAX => findings.extend(passing.iter().map(|cell| {
+        ..=NAMED_MAX => remarks.extend(passing.iter().map(|cell| {
             let under = if results.plan.profiles.len() > 1 {
                 &format!(" under {}", cell.profile)
             } else {
@@ -207,7 +207,7 @@ pub(crate) fn findings(grid: &Grid<'_>) -> Vec<String> {
                 results.plan.settings(cell.cell).join(", ")
             )
         })),
-        _ => findings.extend(
+        _ => remarks.extend(
             only_with(grid, &passing)
                 .strip_prefix(", ")
                 .map(|condition| format!("Cells pass {condition}.")),
@@ -216,7 +216,7 @@ pub(crate) fn findings(grid: &Grid<'_>) -> Vec<String> {
     let checked = checked_cells(results);
     if (1..results.cells.len()).contains(&checked) {
         let others = counted(results.cells.len() - checked, "cell");
-        findings.push(format!(
+        remarks.push(format!(
             "No expectation applies to {others}. Only Kafka's guarantees were checked there."
         ));
     }
@@ -255,10 +255,10 @@ pub(crate) fn findings(grid: &Grid<'_>) -> Vec<String> {
             } else {
                 " to the results below"
             };
-            findings.push(format!("{} made no difference{scope}.", key.title));
+            remarks.push(format!("{} made no difference{scope}.", key.title));
         }
     }
-    findings
+    remarks
 }
 
 /// Describes the key values that all `cells` have in common: `, only with KEY ≥ 5`.

@@ -62,9 +62,9 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     let is_real_pass = plan.kind == FolderKind::Reproduce && outcome <= Outcome::Skipped;
     let worst = worst_check(results, !harms.is_empty(), has_loss);
     let mut clauses = Vec::from_iter(worst.filter(|_| !is_real_pass));
-    let mut findings = Vec::new();
+    let mut remarks = Vec::new();
     if results.search.is_some() {
-        findings.extend(
+        remarks.extend(
             clauses
                 .drain(..)
                 .filter(|_| outcome < Outcome::Failed && outcome > Outcome::Tolerated)
@@ -122,9 +122,9 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
                 ),
             );
         }
-        findings = grids::findings(grid);
+        remarks = grids::remarks(grid);
     } else if checks::has_true_summary(results) {
-        findings = plan
+        remarks = plan
             .scenario
             .file()
             .summary()
@@ -141,7 +141,7 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     Verdict {
         status: outcome.into(),
         headline,
-        findings,
+        remarks,
     }
 }
 

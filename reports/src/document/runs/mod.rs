@@ -19,6 +19,7 @@ use isrlab_runner::{CellResult, CheckKind, HEADLINES, Headline, Plan, Results, V
 use isrlab_sim::cluster::METRICS;
 use itertools::Itertools;
 pub use real::reproduction;
+use serde_json::json;
 
 use super::{Block, Cell, Document, Section, TableBuilder, non_empty};
 use crate::figure::Figure;
@@ -44,7 +45,8 @@ const UNLABELLED_MAX: usize = 2;
 /// The maximum number of rows in a table of details.
 const ROWS_MAX: usize = 20;
 
-/// Builds the document. `details` are those of a complete replay. Its `data` is empty, because JSON is the serialised `results`.
+/// Builds the document. `details` are those of a complete replay. Its `data` has only the findings.
+/// The caller adds the serialised `results` if it prints JSON.
 pub fn runs(
     results: &Results,
     details: &Details,
@@ -110,6 +112,13 @@ pub fn runs(
         let (path, files) = (folder.path().display(), folder.manifest.files.join(", "));
         Section::new("", "", [Block::Note(format!("Files in {path}: {files}"))])
     }));
+    let findings = checks::findings(results)
+        .into_iter()
+        .map(|(finding, totals)| {
+            let mut entry = json!(finding);
+            entry["outcome"] = json!(totals[0].outcome);
+            entry
+        });
     Document {
         kind: plan.kind.name(),
         name: plan.scenario.name().to_owned(),
@@ -117,7 +126,7 @@ pub fn runs(
         scope: scope(&grid),
         verdict: headline::verdict(&grid),
         sections: non_empty(sections),
-        data: serde_json::Value::Null,
+        data: json!({ "findings": findings.collect_vec() }),
     }
 }
 

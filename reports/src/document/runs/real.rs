@@ -39,9 +39,9 @@ pub fn reproduction(
         sections.insert(0, comparison(&real.comparison));
     }
     sections.sort_by_key(|it| it.id != "checks");
-    let (plan, findings) = (&results.plan, &mut document.verdict.findings);
-    findings.extend((real.outcomes.len() > 1).then(|| frequency(results, real)));
-    findings.extend(real.simulated.map(|it| simulated(results, it)));
+    let (plan, remarks) = (&results.plan, &mut document.verdict.remarks);
+    remarks.extend((real.outcomes.len() > 1).then(|| frequency(results, real)));
+    remarks.extend(real.simulated.map(|it| simulated(results, it)));
     let (length, seed) = (human::length(plan.scenario.duration()), plan.seeds.first);
     let patched = real.is_patched.then_some(" with patched classes");
     let build = real.kafka.clone() + patched.unwrap_or_default();

@@ -1,29 +1,18 @@
 //! The findings and the coverage of `isrlab fuzz`.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{AS_WRITTEN, THIN_FINDING};
+use isrlab_runner::fuzz::{AS_WRITTEN, THIN_FINDING, THIN_REFUSED};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
-use super::checks::problems;
+use super::checks::findings;
 use crate::document::{self, Block, Cell, Section, TableBuilder, play_command};
-use crate::group::grouped;
 use crate::human::{count, counted};
 
 const LOSS_NOTE: &str = "! is allowed by name, or is a loss that the settings allow. \
     --strict fails on such a loss, unless it is allowed by name.";
-
-/// Returns each finding with its checks under all profiles, the most serious first.
-fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
-    grouped(
-        problems(results)
-            .into_iter()
-            .flatten()
-            .filter_map(|total| Some((Finding::of(&total.check)?, total))),
-    )
-}
 
 fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a CheckTotal> {
     results
@@ -46,17 +35,24 @@ pub(crate) fn headline(results: &Results) -> String {
     } else {
         ""
     };
-    match findings
-        .iter()
-        .filter(|(_, totals)| totals[0].outcome >= Outcome::Failed)
-        .count()
-    {
-        0 if results.outcome() > Outcome::Tolerated => {
-            format!("no {new}failure in {runs}, but not everything was tested")
-        }
-        0 => format!("no {new}failure in {runs}"),
-        failures => format!("{} in {runs}", counted(failures, &format!("{new}finding"))),
+    let worst = findings.iter().map(|(_, totals)| totals[0]);
+    let failures = worst.filter(|it| it.outcome >= Outcome::Failed).count();
+    if failures > 0 {
+        return format!("{} in {runs}", counted(failures, &format!("{new}finding")));
     }
+    let totals = findings.iter().flat_map(|(_, totals)| totals);
+    let losses = totals.filter(|it| it.check.kind == CheckKind::AllowedLoss);
+    let causes = losses.map(|it| &it.check.cause).unique().join(", ");
+    let mut text = if causes.is_empty() {
+        format!("no {new}failure in {runs}")
+    } else {
+        let loss = format!("a loss that the settings allow (cause: {causes})");
+        format!("{runs} found {loss}, and no other {new}failure")
+    };
+    if results.outcome() > Outcome::Tolerated {
+        text += ", but not everything was tested";
+    }
+    text
 }
 
 pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
@@ -261,6 +257,14 @@ fn coverage(results: &Results) -> Vec<Block> {
              Only runs as written decide properties and expectations. --set fuzz.thin=false runs all seeds as written."
                 .into(),
         ));
+    }
+    for total in named(results, THIN_REFUSED) {
+        blocks.push(Block::Text(format!(
+            "{} under {} could not be simulated, and ran again as written. The first error: {}",
+            counted(total.runs, "thin run"),
+            total.profile,
+            total.check.evidence
+        )));
     }
     let reasons = named(results, AS_WRITTEN).map(|it| &it.check.evidence);
     let reasons = reasons.filter(|it| !it.is_empty()).unique();
