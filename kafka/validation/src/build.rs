@@ -28,7 +28,7 @@ impl std::str::FromStr for Version {
 impl Version {
     fn new(name: &str, given: Option<Profile>) -> Result<Version> {
         let release = name.split('-').next().unwrap_or(name);
-        let known: Option<Profile> = format!("kafka-{release}").parse().ok();
+        let known = Profile::covering(&format!("kafka-{release}"));
         let Some(profile) = given.or(known.clone()) else {
             let latest = Profile::latest(None, None).base_name();
             return invalid(format!(

@@ -236,8 +236,7 @@ impl Profile {
     pub fn latest(limit: Option<&[u32]>, has_zookeeper: Option<bool>) -> Profile {
         let mut profiles = [&Profile::ZOOKEEPER_VERSIONS[..], &Profile::VERSIONS].concat();
         profiles.retain(|it| has_zookeeper.is_none_or(|has| has == it.controller.has_zookeeper()));
-        let number =
-            |it: &Profile| version_number(it.name.trim_end_matches("-zk")).unwrap_or_default();
+        let number = |it: &Profile| broker_version(it.name).unwrap_or_default();
         profiles.sort_by_key(number);
         let is_old_enough = |it: &&Profile| limit.is_none_or(|limit| number(it)[..] <= *limit);
         profiles
@@ -245,6 +244,17 @@ impl Profile {
             .rfind(is_old_enough)
             .unwrap_or(&profiles[0])
             .clone()
+    }
+
+    /// Returns the last profile of a version's series that is not newer than the version, such as
+    /// `kafka-3.9-zk` for `3.9.1-zk`. The patch release need not exist.
+    pub fn covering(version: &str) -> Option<Profile> {
+        let wanted = broker_version(version)?;
+        let profile = Profile::latest(Some(&wanted), version.ends_with("-zk").then_some(true));
+        // Before 1.0 a series had three numbers, as in 0.10.2.1.
+        let length = if wanted[0] == 0 { 3 } else { 2 };
+        let is_in_series = broker_version(profile.name)?.starts_with(wanted.get(..length)?);
+        (is_in_series && wanted.len() <= length + 1).then_some(profile)
     }
 
     /// Returns the profile with the defects `added` and without the defects `fixed`.
@@ -351,14 +361,17 @@ pub struct UnknownProfile {
     name: String,
 }
 
-/// Accepts the name of a profile, or a release that one covers, such as `kafka-3.9.1` or `kafka-3.9.1-zk`.
+/// Accepts the name of a profile, or a known release, such as `kafka-3.9.1` or `kafka-3.9.1-zk`.
 impl FromStr for Profile {
     type Err = UnknownProfile;
 
     fn from_str(name: &str) -> Result<Self, UnknownProfile> {
         Profile::all()
             .find(|profile| profile.name == name)
-            .or_else(|| covering(name).filter(|_| name.starts_with("kafka-")))
+            .or_else(|| {
+                let is_release = name.starts_with("kafka-") && last_release_before(name).is_none();
+                Profile::covering(name).filter(|_| is_release)
+            })
             .ok_or_else(|| UnknownProfile { name: name.into() })
     }
 }
@@ -372,28 +385,34 @@ fn version_number(name: &str) -> Option<Vec<u32>> {
     digits.split('.').map(|part| part.parse().ok()).collect()
 }
 
-/// Returns the last profile of a release's series that is not newer than the release.
-fn covering(release: &str) -> Option<Profile> {
-    let wanted = version_number(release.trim_end_matches("-zk"))?;
-    let profile = Profile::latest(Some(&wanted), release.ends_with("-zk").then_some(true));
-    // Before 1.0 a series had three numbers, as in 0.10.2.1.
-    let length = if wanted[0] == 0 { 3 } else { 2 };
-    let is_in_series =
-        version_number(profile.name.trim_end_matches("-zk"))?.starts_with(wanted.get(..length)?);
-    (is_in_series && wanted.len() <= length + 1).then_some(profile)
+/// Like [`version_number`], but the name may end with `-zk`.
+fn broker_version(name: &str) -> Option<Vec<u32>> {
+    version_number(name.strip_suffix("-zk").unwrap_or(name))
+}
+
+/// Returns the last known release of a version's series, if the version is newer than that.
+fn last_release_before(name: &str) -> Option<&'static str> {
+    let mut series = broker_version(name)?;
+    let patch = series.pop()?;
+    versions::LAST_RELEASES.iter().copied().find(|last| {
+        let mut numbers = version_number(last).unwrap_or_default();
+        numbers.pop() < Some(patch) && numbers == series
+    })
 }
 
 /// Says why a version number selects no profile.
 fn version_hint(name: &str) -> Option<String> {
-    let has_no_zookeeper =
-        version_number(name.trim_end_matches("-zk"))?[0] >= 4 && name.ends_with("-zk");
-    Some(
-        match covering(name).or_else(|| covering(&format!("{name}.0"))) {
-            Some(profile) => format!(": did you mean {}?", profile.name),
-            None if has_no_zookeeper => ": Kafka 4.0 removed ZooKeeper".to_owned(),
-            None => ", and none covers such a release".to_owned(),
-        },
-    )
+    let has_no_zookeeper = broker_version(name)?[0] >= 4 && name.ends_with("-zk");
+    let profile = Profile::covering(name).or_else(|| Profile::covering(&format!("{name}.0")));
+    Some(match (profile, last_release_before(name)) {
+        (Some(profile), Some(last)) => format!(
+            ": the last known release of that series is {last}, so use {}",
+            profile.name
+        ),
+        (Some(profile), None) => format!(": did you mean {}?", profile.name),
+        (None, _) if has_no_zookeeper => ": Kafka 4.0 removed ZooKeeper".to_owned(),
+        (None, _) => ", and none covers such a release".to_owned(),
+    })
 }
 
 #[cfg(test)]
@@ -447,6 +466,8 @@ mod tests {
             ("3.9.1-zk", "did you mean kafka-3.9-zk?"),
             ("kafka-0.11", "did you mean kafka-0.11.0?"),
             ("kafka-4.0.1-zk", "removed ZooKeeper"),
+            ("kafka-3.9.99", "is 3.9.2, so use kafka-3.9;"),
+            ("kafka-3.8.2-zk", "is 3.8.1, so use kafka-3.8-zk;"),
             ("kafka-1.2.0", "none covers"),
             ("kafka-2.0.1.7", "none covers"),
             ("kafka-10.0", "none covers"),
@@ -460,8 +481,19 @@ mod tests {
                 .parse::<Profile>()
                 .unwrap_err()
                 .to_string()
-                .contains("rules are those")
+                .contains("none covers")
         );
+    }
+
+    #[test]
+    fn every_series_has_a_last_release() {
+        for profile in Profile::VERSIONS {
+            assert!(
+                format!("{}.99", profile.name).parse::<Profile>().is_err(),
+                "{}",
+                profile.name
+            );
+        }
     }
 
     #[test]

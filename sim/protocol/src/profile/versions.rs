@@ -10,6 +10,14 @@ use crate::share::ShareRules;
 use crate::time::{SimDuration, millis};
 use crate::timestamp::TimestampRules;
 
+/// The last known release of each series, from the versions of `kafka-clients` in Maven Central.
+pub(super) const LAST_RELEASES: &[&str] = &[
+    "0.8.2.2", "0.9.0.1", "0.10.0.1", "0.10.1.1", "0.10.2.2", "0.11.0.3", "1.0.2", "1.1.1",
+    "2.0.1", "2.1.1", "2.2.2", "2.3.1", "2.4.1", "2.5.1", "2.6.3", "2.7.2", "2.8.2", "3.0.2",
+    "3.1.2", "3.2.3", "3.3.2", "3.4.1", "3.5.2", "3.6.2", "3.7.2", "3.8.1", "3.9.2", "4.0.2",
+    "4.1.2", "4.2.2", "4.3.2", "4.4.0",
+];
+
 /// The rules of the KRaft controller of a version.
 const fn kraft(major: u8, minor: u8) -> ControllerRules {
     match kraft::ControllerRules::of(major, minor) {
@@ -22,10 +30,10 @@ const fn zookeeper(major: u8, minor: u8) -> ControllerRules {
     ControllerRules::ZooKeeper(zookeeper::ControllerRules::of(major, minor))
 }
 
-const fn throttle(lag: LagWithoutRecords, expires_by_last_record: bool) -> Option<ThrottleRules> {
+const fn throttle(lag_without_records: LagWithoutRecords) -> Option<ThrottleRules> {
     Some(ThrottleRules {
-        expires_by_last_record,
-        lag_without_records: lag,
+        expires_by_last_record: false,
+        lag_without_records,
     })
 }
 
@@ -82,7 +90,7 @@ impl Profile {
                              partitions take turns in a fetch (KIP-74). A reassignment can name a dead broker \
                              (KAFKA-4214). Replication can be throttled (KIP-73).", {
                 has_time_index = true;
-                throttle = throttle(LagWithoutRecords::Updated, false);
+                throttle = throttle(LagWithoutRecords::Updated);
                 controller = ControllerRules::ZooKeeper(zookeeper::ControllerRules {
                     assigns_dead_brokers: true,
                     ..zookeeper::ControllerRules::of(0, 10)
@@ -159,7 +167,7 @@ impl Profile {
                 defaults.zookeeper_session_timeout = millis(18_000);
                 defaults.message_max_bytes = 1_048_588;
                 timestamp_rules = Some(TimestampRules::V2_5);
-                throttle = throttle(LagWithoutRecords::Kept, false);
+                throttle = throttle(LagWithoutRecords::Kept);
             }
             "kafka-2.6", "A follower that does not know the high watermark waits for data again. Leadership returns to \
                           the preferred replica only after the controller was notified that it is in the ISR.", {
@@ -202,7 +210,7 @@ impl Profile {
             "kafka-3.5", "ISR changes carry broker epochs, so a broker that lost its disk cannot slip into the ISR \
                           (KIP-903). A starting broker opens its ports only after it is unfenced.", {
                 controller = kraft(3, 5);
-                throttle = throttle(LagWithoutRecords::UpdatedIfUnknown, false);
+                throttle = throttle(LagWithoutRecords::UpdatedIfUnknown);
                 opens_ports_when_unfenced = true;
                 defects = profile.defects.with(&[Kafka15221]).without(&[Kafka14139]);
             }
@@ -224,7 +232,10 @@ impl Profile {
             "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \
                           broker can lead after it has lost its checkpoint (KAFKA-16452).", {
                 controller = kraft(3, 8);
-                throttle = throttle(LagWithoutRecords::UpdatedIfUnknown, true);
+                throttle = Some(ThrottleRules {
+                    expires_by_last_record: true,
+                    lag_without_records: LagWithoutRecords::UpdatedIfUnknown,
+                });
                 timestamp_rules = Some(TimestampRules::V3_8);
                 defects = profile.defects.without(&[Kafka16452]);
             }
@@ -285,8 +296,12 @@ impl Profile {
 /// Returns the ZooKeeper variant of Kafka 3.`minor`.
 const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
     const VERSIONS: &[Profile] = &Profile::VERSIONS;
-    // The table ends with 3.9 and five KRaft-only versions.
-    let with_kraft = &VERSIONS[VERSIONS.len() - 6 - (9 - minor as usize)];
+    // Kafka 3.3 is the first version with KRaft.
+    let mut first = 0;
+    while VERSIONS[first].controller.has_zookeeper() {
+        first += 1;
+    }
+    let with_kraft = &VERSIONS[first + minor as usize - 3];
     Profile {
         name,
         changes: "With ZooKeeper instead of KRaft.",
