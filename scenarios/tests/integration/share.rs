@@ -538,4 +538,6 @@ fn without_a_minimum_a_member_does_not_wait_at_empty_brokers() {
         + "share.acquire.mode = 'record_limit'\nfetch.max.wait.ms = 9000\nfetch.min.bytes";
     let [eager, waiting] = [0, 1].map(|it| lag_of(&format!("{text} = {it}")).groups.acknowledged);
     assert!(eager > 90 && waiting < 10, "{eager} {waiting}");
+    let without_wait = format!("{text} = 1").replace("wait.ms = 9000", "wait.ms = 0");
+    assert!(lag_of(&without_wait).groups.acknowledged > 90);
 }

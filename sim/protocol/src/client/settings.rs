@@ -297,7 +297,7 @@ pub struct ConsumerSettings {
     #[serde(rename = "fetch.min.bytes", with = "As::<Bytes<0>>")]
     pub fetch_min_bytes: u64,
     /// Maximum time that a fetch waits at the leader.
-    #[serde(rename = "fetch.max.wait.ms", with = "As::<Millis>")]
+    #[serde(rename = "fetch.max.wait.ms", with = "As::<Millis<0>>")]
     pub fetch_max_wait: SimDuration,
     /// Maximum size of a response.
     #[serde(rename = "fetch.max.bytes", with = "As::<Bytes>")]
@@ -333,12 +333,12 @@ pub struct ConsumerSettings {
 }
 
 impl ConsumerSettings {
-    /// Returns the longest wait of a fetch. With `fetch.min.bytes` = 0 Kafka has none, but time must
-    /// pass, also on a link without latency.
+    /// Returns the longest wait of a fetch. If `fetch.min.bytes` or `fetch.max.wait.ms` is 0, Kafka has
+    /// none. Here it is 1 ms, because time must pass, also on a link without latency.
     pub fn longest_wait(&self) -> SimDuration {
         match self.fetch_min_bytes {
             0 => millis(1),
-            _ => self.fetch_max_wait,
+            _ => self.fetch_max_wait.max(millis(1)),
         }
     }
 
