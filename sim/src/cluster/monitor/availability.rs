@@ -8,6 +8,7 @@ use crate::history::{DELAY_THRESHOLD, Evidence, Status};
 use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
+use crate::protocol::profile::Defect;
 
 /// A period in which a partition cannot be written.
 #[derive(Clone, Copy, Debug)]
@@ -18,6 +19,23 @@ pub(super) struct Outage {
     since: SimTime,
     /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
     pub ends: SimTime,
+}
+
+/// Returns the wait after which a condition becomes true, by exponential search; `None` if it stays false for 49 days.
+fn time_until(is_true_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
+    let mut high = (0..=32)
+        .map(|power| 1 << power)
+        .find(|&ms| is_true_after(TimeMs(ms)))?;
+    let mut low = high / 2;
+    while high - low > 1 {
+        let middle = (low + high) / 2;
+        if is_true_after(TimeMs(middle)) {
+            high = middle;
+        } else {
+            low = middle;
+        }
+    }
+    Some(TimeMs(high))
 }
 
 impl Monitor {
@@ -182,8 +200,8 @@ impl Monitor {
         let clock = clock_ms(now);
         let state = broker.replica(leader.replica).state();
         let lag_max = view.config.leader.lag.time_max;
-        let awaited_slots =
-            state.awaited(&broker.replica(leader.replica).settings(view.config), clock);
+        let settings = broker.replica(leader.replica).settings(view.config);
+        let awaited_slots = state.awaited(&settings, clock);
         let awaited = state.follower_slots().filter_map(|slot| {
             let id = config.hosts[slot].broker;
             let follower_state = broker.follower(leader.replica, slot, view.config);
@@ -198,18 +216,6 @@ impl Monitor {
             let is_copying = self.has_limits
                 && awaited_slots.without(state.isr()).contains(slot)
                 && (0..state.high_watermark()).contains(&follower_state.log_end_offset);
-            let ends = if state.isr().contains(slot) {
-                Some(SimTime::MAX)
-            } else {
-                awaited_slots.contains(slot).then(|| {
-                    SimTime::from_millis(
-                        now.as_millis()
-                            + (lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
-                                .as_millis()
-                                .max(0) as u64,
-                    )
-                })
-            };
             let resumes = if cannot_fetch || is_copying {
                 SimTime::MAX
             } else {
@@ -217,9 +223,22 @@ impl Monitor {
                     .backoff_until()
                     .filter(|&at| now < at)?
             };
+            let after = |wait: TimeMs| {
+                SimTime::from_millis(now.as_millis() + wait.as_millis().max(0) as u64)
+            };
+            let ends = if state.isr().contains(slot) {
+                SimTime::MAX
+            } else if !awaited_slots.contains(slot) {
+                return None;
+            } else if settings.rules.custom.is_some() {
+                time_until(|wait| !state.awaited(&settings, clock + wait).contains(slot))
+                    .map_or(SimTime::MAX, after)
+            } else {
+                after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
+            };
             Some((
                 Unavailability::WaitsForFollower(self.ids[id]),
-                ends?.min(resumes),
+                ends.min(resumes),
             ))
         });
         awaited.max_by_key(|&(reason, ends)| (ends, reason))
@@ -283,7 +302,12 @@ impl Monitor {
         let status = Status {
             reassignment_backlog: (!adding.union(removing).is_empty())
                 .then_some(outside_isr.len() as u8),
-            removes_added_replica: !adding.intersection(removing).is_empty(),
+            removes_added_replica: !adding.intersection(removing).is_empty()
+                && out
+                    .config
+                    .profile
+                    .defects
+                    .contains(Defect::StuckReassignment),
             replication_factor: record.replication_factor as u8,
             missing_replicas,
             lacks_added_replica: out.config.profile.counts_added_replicas

@@ -21,11 +21,11 @@ impl KraftController {
         let mut wanted = state.clone();
         let mut removing = without(&state.replicas, replicas);
         let keeps_lists = self.rules.keeps_replaced_lists;
-        let mut adding = if keeps_lists {
-            without(replicas, &state.replicas)
-        } else {
-            without(replicas, &without(&state.replicas, &state.adding))
-        };
+        let mut adding = without(replicas, &state.replicas);
+        if !keeps_lists {
+            // An added replica that the new target drops is in both lists, so it never counts as an original one.
+            adding.extend_from_slice(&state.adding);
+        }
         removing.sort_unstable();
         adding.sort_unstable();
         wanted.replicas = replicas.iter().chain(&removing).copied().collect();

@@ -665,3 +665,36 @@ fn a_removed_replica_is_elected_as_the_last_known_leader_unless_that_is_fixed() 
         );
     }
 }
+
+/// The third requests of `docs/findings/stuck-reassignment.md`, which were tried on Kafka's classes.
+#[test]
+fn with_the_fix_a_dropped_replica_never_counts_as_an_original_one() {
+    // Partition 3 is on brokers 1 and 2.
+    let replicas_after = |keeps_replaced_lists, last: &Op| {
+        let mut cluster = Cluster::new(ControllerRules {
+            keeps_replaced_lists,
+            ..ControllerRules::of(4, 4).unwrap()
+        });
+        cluster.apply(&Op::Reassign(3, vec![1, 3]));
+        cluster.apply(&Op::Reassign(3, vec![1, 4]));
+        cluster.apply(last);
+        // Broker 4 catches up, and broker 3 does not.
+        cluster.apply(&Op::AlterPartition {
+            partition: 3,
+            isr: 0b10110,
+        });
+        Vec::from_iter(cluster.partitions()[3].replicas.iter().map(|it| it.0))
+    };
+    for (last, released, fixed) in [
+        (Op::Cancel(3), vec![1, 2, 3], vec![1, 2]),
+        (
+            Op::Reassign(3, vec![1, 3, 4]),
+            vec![1, 3, 4],
+            vec![1, 3, 4, 2],
+        ),
+        (Op::Wait(0), vec![1, 4], vec![1, 4]),
+    ] {
+        assert_eq!(replicas_after(true, &last), released, "{last:?}");
+        assert_eq!(replicas_after(false, &last), fixed, "{last:?}");
+    }
+}
