@@ -19,7 +19,8 @@ Exit codes:
   0  success: all checks passed
   1  failure: a guarantee or an expectation was violated; with --strict also any unexpected loss
   2  invalid options or input
-  3  incomplete: interrupted, a limit was reached, or a file could not be read or written
+  3  incomplete: interrupted, a limit was reached, or a file could not be read or written;
+     with --strict also if an expectation, a fault or a setting was not tested
   4  nothing ran
   5  a self-check failed: this is a bug in isrlab";
 
@@ -34,9 +35,9 @@ Exit codes:
 /// Shown below the help of `play`.
 const PLAY_EXIT_CODES: &str = "\
 Exit codes:
-  0  the page was exported, or the server was stopped
-  2  invalid options or input
-  3  the port is taken, or a file could not be read or written";
+  0  the page was exported
+  2  invalid options or input, or the port is taken
+  3  a file could not be written";
 
 /// Simulator and model checker for Kafka's replication.
 #[derive(Debug, Parser)]

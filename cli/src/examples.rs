@@ -48,7 +48,9 @@ pub(crate) fn save(
             .entry(stem.clone())
             .and_modify(|count| *count += 1)
             .or_insert(1);
-        stem.extend((count > 1).then(|| format!("-{count}")));
+        if count > 1 {
+            stem += &format!("-{count}");
+        }
         let text = with_story(plan, example).unwrap_or_else(|_| text.clone());
         let name = stem + FOUND;
         folder.write(
@@ -72,7 +74,8 @@ pub(crate) fn save(
         plan.threads,
         if shrinks { examples.len() } else { 0 },
         |index| {
-            let (example, file) = (&examples[index], &examples[index].files[0]);
+            let example = &examples[index];
+            let file = &examples[index].files[0];
             note(&format!("shrinking {file}"));
             let shrunk = load(plan, example).and_then(|it| {
                 shrink(
@@ -93,8 +96,8 @@ pub(crate) fn save(
         folder.add(&page)?;
         write_shrunk(&shrunk, &folder.add(&name)?, false)?;
         example.files.insert(0, name);
-        (example.other_seeds, example.fails_without_faults) =
-            (shrunk.other_seeds, shrunk.fails_without_faults);
+        example.other_seeds = shrunk.other_seeds;
+        example.fails_without_faults = shrunk.fails_without_faults;
     }
     Ok(())
 }
@@ -109,7 +112,7 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
         plan.scenario.inputs().to_vec(),
         &[],
     )
-    .map_err(|error| RunError::refused(error.to_string()))
+    .map_err(RunError::refused)
 }
 
 /// Runs an example again, and returns its text with the story as `about`.

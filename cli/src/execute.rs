@@ -9,9 +9,10 @@ use clap::Args;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{EventFiles, RunTables, write_checks};
 use isrlab_reports::{document, figure, human};
-use isrlab_runner::folder::{Folder, FolderKind, Manifest, REPORT_FILE};
+use isrlab_runner::folder::{CommandKind, Folder, Manifest, REPORT_FILE};
 use isrlab_runner::{
-    Cell, Control, ExitCode, Parts, Plan, Results, RunError, Seeds, dask, parallel, run_unobserved,
+    Cell, Control, ExitCode, Parts, Plan, Results, RunError, Sampling, Seeds, dask, parallel,
+    run_unobserved,
 };
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::{NoObserver, Observer, Tee};
@@ -29,11 +30,11 @@ pub(crate) struct RunOptions {
     #[command(flatten)]
     pub input: ScenarioArgs,
     /// Exit with 1 on a loss that the settings allow, and with 3 if a fault never happened, an
-    /// expectation was not decided, or a setting was not used. A loss is a record that replication
-    /// dropped. Records that retention deleted or a reader skipped need an expectation
+    /// expectation was not decided, or a setting was not used. Records that retention deleted or a
+    /// reader skipped are not losses; check them with an expectation
     #[arg(long)]
     strict: bool,
-    /// Output folder. Repeating an interrupted command continues it [default: one in isrlab-out]
+    /// Output folder. Repeating an interrupted command continues it [default: a folder in isrlab-out]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Replace other results in the output folder
@@ -133,7 +134,9 @@ impl RunOptions {
             })
         };
         let mut default = default_folder(&plan.scenario).display().to_string();
-        default.extend((plan.kind != FolderKind::Replay).then(|| format!("-{}", plan.kind.name())));
+        if plan.kind != CommandKind::Replay {
+            default += &format!("-{}", plan.kind.name());
+        }
         let mut defaults = (1..).map(|number| {
             if number == 1 {
                 default.clone()
@@ -153,7 +156,7 @@ impl RunOptions {
                 path.display()
             )));
         }
-        paths::check_folder(&path)?;
+        paths::check_output(&path)?;
         Folder::claim(&path, manifest, self.force || self.out.is_none()).map(Some)
     }
 
@@ -182,7 +185,7 @@ impl RunOptions {
                 human::counted(parts.runs_resumed, "finished run")
             ));
         }
-        let is_replay = plan.kind == FolderKind::Replay;
+        let is_replay = plan.kind == CommandKind::Replay;
         let events = (is_replay && folder.is_some()).then_some(EventFiles { plan, parts: &path });
         // The first seed is often the only one. Its details are kept, so that it need not run again.
         let kept = Mutex::new(BTreeMap::new());
@@ -211,7 +214,7 @@ impl RunOptions {
         } else {
             parts.run(&run_unobserved)?;
         }
-        let folder = folder.filter(|_| plan.kind != FolderKind::Fuzz);
+        let folder = folder.filter(|_| plan.kind != CommandKind::Fuzz);
         let mut tables = folder
             .map(|folder| RunTables::create(folder, plan, events.as_ref()))
             .transpose()?;
@@ -255,7 +258,13 @@ fn observe(
 ) -> Result<Option<RunDetails>, RunError> {
     let run = |rows: &mut dyn Observer, has_failed: &dyn Fn() -> bool| {
         let keep_going = &mut |now| !has_failed() && keep_going(now);
-        let run = isrlab_runner::run(cell, seed, true, &mut Tee::new(&mut log, rows), keep_going)?;
+        let run = isrlab_runner::run(
+            cell,
+            seed,
+            Sampling::Always,
+            &mut Tee::new(&mut log, rows),
+            keep_going,
+        )?;
         Ok(run.map(|run| RunDetails::new(cell, run, log)))
     };
     match files {

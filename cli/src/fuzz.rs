@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use isrlab_runner::folder::FolderKind;
+use isrlab_runner::folder::CommandKind;
 use isrlab_runner::fuzz::random_cluster;
 use isrlab_runner::{ExitCode, Plan};
 use isrlab_scenarios::ByDefault;
@@ -54,7 +54,7 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         scenario.file().check_allowed_name(name)?;
     }
     let mut plan = Plan {
-        kind: FolderKind::Fuzz,
+        kind: CommandKind::Fuzz,
         allow: args.allow.clone(),
         no_shrink: args.no_shrink,
         ..args.run.plan(scenario, args.seeds.unwrap_or(1))

@@ -139,7 +139,8 @@ pub(crate) fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
     let data = match rule_library().iter().find(|it| it.name == args.scenario) {
         Some(entry) => describe_rule(entry)?,
         None => {
-            let scenario = read(&args.scenario, false)?;
+            let allow_outside_files = false;
+            let scenario = read(&args.scenario, allow_outside_files)?;
             json!({
                 "name": scenario.name(),
                 "title": scenario.title(),
@@ -154,7 +155,9 @@ pub(crate) fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
 
 /// Loads each file and reports its error.
 pub(crate) fn validate(args: &ValidateArgs) -> ExitCode {
-    let (mut code, mut text, mut entries) = (ExitCode::Held, String::new(), Vec::new());
+    let mut code = ExitCode::Held;
+    let mut text = String::new();
+    let mut entries = Vec::new();
     for file in &args.files {
         let name = file.display().to_string();
         let result = validate_file(&name, args.allow_outside_files);

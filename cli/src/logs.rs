@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use isrlab_kafka::logs::Logs;
 use isrlab_reports::document;
-use isrlab_runner::folder::{Folder, FolderKind, Manifest};
+use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{ExitCode, quoted};
 
 use crate::args::Format;
@@ -45,7 +45,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         let command = format!("isrlab logs {}", names.join(" "));
         let mut folder = Folder::claim(
             folder,
-            Manifest::new(FolderKind::Logs, "", command),
+            Manifest::new(CommandKind::Logs, "", command),
             args.force,
         )?;
         for (name, content) in document::logs_files(&logs) {

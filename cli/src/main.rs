@@ -3,7 +3,6 @@
 // All text goes through `output`, which escapes control codes.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-mod annotate;
 mod args;
 mod check;
 mod command;
@@ -18,6 +17,7 @@ mod output;
 mod paths;
 mod play;
 mod progress;
+mod report;
 mod reproduce;
 mod runs;
 mod scenario;

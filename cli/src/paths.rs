@@ -17,7 +17,7 @@ static OUTPUTS: OnceLock<Vec<PathBuf>> = OnceLock::new();
 
 /// Stores the inputs and outputs of the command line, and fails if they overlap.
 ///
-/// `shrink --out` and `--export` may share a folder with inputs, so they call [`check_folder`] for each file.
+/// `shrink --out` and `--export` may share a folder with inputs, so they call [`check_output`] for each file.
 pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(), RunError> {
     let outputs: &[&str] = if is_shrink {
         &[]
@@ -54,11 +54,11 @@ pub(crate) fn add_inputs(paths: impl Iterator<Item = PathBuf>) -> Result<(), Run
     let existing = paths.filter_map(|path| path.canonicalize().ok());
     INPUTS.lock().expect("no holder panics").extend(existing);
     let mut outputs = OUTPUTS.get().into_iter().flatten();
-    outputs.try_for_each(|path| check_folder(path))
+    outputs.try_for_each(|path| check_output(path))
 }
 
 /// Fails if `output` is an input, or contains one.
-pub(crate) fn check_folder(output: &Path) -> Result<(), RunError> {
+pub(crate) fn check_output(output: &Path) -> Result<(), RunError> {
     let resolved = resolve(output);
     let inputs = INPUTS.lock().expect("no holder panics");
     match inputs.iter().find(|input| input.starts_with(&resolved)) {

@@ -189,7 +189,7 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
         ("index.html", page.as_bytes()),
     ];
     for (name, content) in files {
-        crate::paths::check_folder(&folder.join(name))?;
+        crate::paths::check_output(&folder.join(name))?;
         AtomicFile::write(&folder.join(name), content)?;
     }
     let text = format!(

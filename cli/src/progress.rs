@@ -80,9 +80,10 @@ impl Display {
         let elapsed = self.bar.elapsed();
         if elapsed >= *due {
             *due = elapsed + self.interval;
-            match self.bar.is_hidden() {
-                true => crate::output::note(&line(elapsed)),
-                false => self.bar.set_message(line(elapsed)),
+            if self.bar.is_hidden() {
+                crate::output::note(&line(elapsed))
+            } else {
+                self.bar.set_message(line(elapsed))
             }
         }
     }

@@ -7,7 +7,7 @@ use clap::builder::NonEmptyStringValueParser;
 use isrlab_kafka::logs::Period;
 use isrlab_reports::table::{RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
-use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Manifest, REPORT_FILE, RUN_PREFIX};
+use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
 use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord};
 use isrlab_scenarios::{ByDefault, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
@@ -79,7 +79,7 @@ impl ReproduceArgs {
         let scenario = scenario::apply(written, &input.with_seed_as_key(), ByDefault::First)?;
         scenario::print_notes(&scenario, &[]);
         let mut plan = Plan::replay(scenario, &self.scenario);
-        plan.kind = FolderKind::Reproduce;
+        plan.kind = CommandKind::Reproduce;
         plan.seeds.count = self.repeat;
         plan.strict = self.strict;
         let options = &mut plan.real_options;
@@ -99,7 +99,7 @@ impl ReproduceArgs {
         let patched = if real.is_patched { "-patched" } else { "" };
         default.push(format!("-{}{patched}", real.kafka));
         let path = self.out.clone().unwrap_or(default.into());
-        paths::check_folder(&path)?;
+        paths::check_output(&path)?;
         let mut folder =
             Folder::claim(&path, Manifest::of(plan), self.force || self.out.is_none())?;
         let text = plan.scenario.merged_text().map_err(RunError::refused)?;

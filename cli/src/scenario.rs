@@ -37,7 +37,7 @@ pub(crate) struct ScenarioArgs {
     /// Compose, Helm or Strimzi; repeatable. --set is applied after it
     #[arg(long, value_name = "FILE")]
     pub properties: Vec<PathBuf>,
-    /// Simulated time per run, such as 70s or 10m [default: the scenario's]
+    /// Virtual time per run, such as 70s or 10m [default: the scenario's]
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true)]
     pub duration: Option<String>,
     /// Allow the scenario to read recorded files outside its folder

@@ -85,8 +85,8 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
         Some(folder) => folder.join(default.file_name().unwrap_or_default()),
         None => default,
     };
-    crate::paths::check_folder(&path)?;
-    crate::paths::check_folder(&ShrunkFiles::page_of(&path))?;
+    crate::paths::check_output(&path)?;
+    crate::paths::check_output(&ShrunkFiles::page_of(&path))?;
     Ok(path)
 }
 

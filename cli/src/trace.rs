@@ -79,9 +79,10 @@ pub(crate) fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
     let scenario = args.input.load(ByDefault::First)?;
     print_notes(&scenario, &[]);
     let profile = &scenario.selected()[0];
-    let offered = match args.input.profile.is_empty() && args.input.rule.is_empty() {
-        true => scenario.profiles(),
-        false => scenario.selected(),
+    let offered = if args.input.profile.is_empty() && args.input.rule.is_empty() {
+        scenario.profiles()
+    } else {
+        scenario.selected()
     };
     if offered.len() > 1 {
         output::note(&format!(
@@ -149,15 +150,13 @@ impl Run {
             }
             return Ok(());
         }
-        let (from, to, noun) = (
-            filter.window.start(),
-            filter.window.end(),
-            if filter.only_changes {
-                "change"
-            } else {
-                "event"
-            },
-        );
+        let from = filter.window.start();
+        let to = filter.window.end();
+        let noun = if filter.only_changes {
+            "change"
+        } else {
+            "event"
+        };
         let hint = if kinds.is_empty() {
             "try another window or filter".to_owned()
         } else {
@@ -201,7 +200,8 @@ fn indexes(
 /// Builds the filter. With `--around`, this runs the simulation once to find the window.
 fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
     let duration = run.spec.duration;
-    let (from, to) = (args.from.unwrap_or_default(), args.to.unwrap_or(duration));
+    let from = args.from.unwrap_or_default();
+    let to = args.to.unwrap_or(duration);
     for (option, time) in [("from", from), ("to", to)] {
         if time > duration {
             return fail(
@@ -267,11 +267,9 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
         Some(file) => file,
         None => &mut BufWriter::new(output::Stdout),
     };
-    let (diagram, profile, seed) = (
-        Diagram::new(&run.spec, filter),
-        run.spec.profile.name(),
-        run.seed,
-    );
+    let diagram = Diagram::new(&run.spec, filter);
+    let profile = run.spec.profile.name();
+    let seed = run.seed;
     let mut header = format!(
         "{scenario} under {profile}, seed {seed}: from {from} to {to}\n{}\n",
         diagram.header()

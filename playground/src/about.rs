@@ -1,8 +1,7 @@
 //! Turns the `about` of a scenario into steps that the page shows one by one.
 
-use isrlab_reports::document::{Status, Verdict};
-use isrlab_runner::{CheckKind, Outcome, Results};
-use isrlab_scenarios::COUNTEREXAMPLE_MARK;
+use isrlab_reports::document::{Mark, Verdict};
+use isrlab_runner::Results;
 use isrlab_sim::engine::SimDuration;
 use serde::Serialize;
 
@@ -22,7 +21,8 @@ pub(crate) fn steps(about: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     for paragraph in about.split("\n\n") {
         for (index, sentence) in plain(paragraph).split_inclusive(". ").enumerate() {
-            let (at, text) = (time_of(sentence), sentence.trim_end().to_owned());
+            let at = time_of(sentence);
+            let text = sentence.trim_end().to_owned();
             match steps.last_mut() {
                 Some(step) if index > 0 && at.is_none() => step.text += &format!(" {text}"),
                 _ => steps.push(Step { at, text }),
@@ -60,26 +60,14 @@ fn time_of(sentence: &str) -> Option<f64> {
 }
 
 /// Puts the violation of a saved counterexample into a verdict that shows no failure.
-///
-/// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
-/// one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all of them hold.
 pub(crate) fn add_model_violation(results: &Results, verdict: &mut Verdict) {
-    let violation = results.cells.iter().find_map(|cell| {
-        let mut checks = results
-            .checks
-            .iter()
-            .filter(|it| it.cell == Some(cell.cell) && it.check.kind == CheckKind::Expectation);
-        let all_held = checks.clone().all(|it| it.outcome == Outcome::Passed);
-        let marked = checks.find_map(|it| it.check.name.split_once(COUNTEREXAMPLE_MARK));
-        Some((marked.filter(|_| all_held)?.1, cell.profile.clone()))
-    });
-    if let Some((violation, profile)) = violation
-        && matches!(verdict.status, Status::Ok | Status::Warning)
+    if let Some((profile, violation)) = results.model_violation()
+        && matches!(verdict.mark, Mark::Ok | Mark::Warning)
     {
         let headline = format!("Under {profile}, {violation}");
         let previous = std::mem::replace(&mut verdict.headline, headline);
         verdict.remarks.insert(0, previous + ".");
-        verdict.status = Status::Failed;
+        verdict.mark = Mark::Failed;
     }
 }
 

@@ -107,12 +107,11 @@ impl Clip {
         let layout = Layout::of(&spec);
         let frames = (2 * SAMPLES_MAX / layout.partitions.len().max(1)).clamp(15, FRAMES_MAX);
         let every = SimDuration::from_nanos((until - from) / frames as u64);
-        let (brokers, mut next_ns) = (self.brokers.clone(), BTreeMap::new());
+        let brokers = self.brokers.clone();
+        let mut next_ns = BTreeMap::new();
         let select = move |at: SimTime, message: &SentMessage<'_>| {
-            let (ends, kind) = (
-                [message.from, message.to].map(DrawnNode::from),
-                kind_of(message.body),
-            );
+            let ends = [message.from, message.to].map(DrawnNode::from);
+            let kind = kind_of(message.body);
             if ends
                 .iter()
                 .any(|end| matches!(end, DrawnNode::Broker(id) if !brokers.contains(id)))
@@ -157,7 +156,8 @@ impl Frames {
     }
 
     fn new(log: &RunLog, partitions: &[usize], frames_max: usize) -> Frames {
-        let (mut frames, time) = (Frames::default(), |at: SimTime| ms(at.as_nanos()));
+        let mut frames = Frames::default();
+        let time = |at: SimTime| ms(at.as_nanos());
         for (index, samples) in log
             .samples
             .iter()

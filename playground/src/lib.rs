@@ -21,7 +21,7 @@ use isrlab_reports::figure::{self, Drawing, Span};
 use isrlab_reports::human::ms;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
-use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
+use isrlab_runner::{Control, Plan, Progress, Results, RunError, Sampling, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::Profile;
@@ -98,8 +98,8 @@ struct RunResponse {
     fault_starts_ms: BTreeMap<String, f64>,
     /// The times of each fault under the first profile, without its first occurrence.
     fault_repetitions_ms: Vec<Span>,
-    /// The name, the title and the drawing of each figure of a replay.
-    figures: Vec<(String, String, Drawing)>,
+    /// The figures of a replay.
+    figures: Vec<DrawnFigure>,
     /// The small overview behind the time slider.
     slider: Drawing,
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
@@ -110,6 +110,13 @@ struct RunResponse {
     /// One for each profile.
     playbacks: Vec<Playback>,
     outline: Outline,
+}
+
+#[derive(Serialize)]
+struct DrawnFigure {
+    name: String,
+    title: String,
+    drawing: Drawing,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -210,21 +217,7 @@ fn run_scenario(
     let scenario = Scenario::parse(text, &origin)?;
     let mut plan = Plan::replay(limit_samples(scenario)?, &origin);
     if profiles.is_empty() {
-        // Prefer the profiles of Kafka releases to ISR profiles.
-        let versions = plan
-            .profiles
-            .iter()
-            .filter(|profile| !profile.changes.is_empty() || profile.custom.is_some())
-            .cloned();
-        let versions: Vec<Profile> = versions.collect();
-        if versions.iter().any(|profile| !profile.changes.is_empty()) {
-            plan.profiles = versions;
-        }
-        let built_in = plan.profiles.iter().filter(|it| it.custom.is_none());
-        let ends = [built_in.clone().next(), built_in.clone().next_back()].map(|it| it.cloned());
-        plan.profiles
-            .retain(|it| it.custom.is_some() || ends.iter().flatten().any(|end| end == it));
-        plan.profiles.truncate(PROFILES_MAX);
+        keep_default_profiles(&mut plan.profiles);
     } else {
         let parse = |name: &String| {
             plan.scenario
@@ -298,13 +291,26 @@ fn run_scenario(
             .collect(),
         playbacks: playbacks.collect(),
         figures: figures
-            .map(|it| {
-                let drawing = it.draw(FIGURE_WIDTH, view.range.unwrap_or(it.x_range));
-                (it.name, it.title, drawing)
+            .map(|it| DrawnFigure {
+                drawing: it.draw(FIGURE_WIDTH, view.range.unwrap_or(it.x_range)),
+                name: it.name,
+                title: it.title,
             })
             .collect(),
         slider: figure::slider(&details).draw(view.slider_width / SLIDER_ZOOM, (0.0, f64::MAX)),
     })
+}
+
+/// Keeps the custom rules, and the first and the last built-in profile. It prefers Kafka releases to ISR profiles.
+fn keep_default_profiles(profiles: &mut Vec<Profile>) {
+    let is_release = |profile: &Profile| !profile.changes.is_empty();
+    if profiles.iter().any(is_release) {
+        profiles.retain(|it| is_release(it) || it.custom.is_some());
+    }
+    let mut built_in = profiles.iter().filter(|it| it.custom.is_none()).cloned();
+    let ends = [built_in.next(), built_in.next_back()];
+    profiles.retain(|it| it.custom.is_some() || ends.iter().flatten().any(|end| end == it));
+    profiles.truncate(PROFILES_MAX);
 }
 
 /// Does the run of each profile.
@@ -320,7 +326,7 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
         let mut log = RunLog::new(cell.layout.clone())
             .with_writes()
             .with_samples(cell.spec.duration, plan.profiles.len());
-        let run = isrlab_runner::run(&cell, seed, true, &mut log, &mut |now| {
+        let run = isrlab_runner::run(&cell, seed, Sampling::Always, &mut log, &mut |now| {
             let step_ns = now
                 .as_nanos()
                 .saturating_sub(std::mem::replace(&mut last_ns, now.as_nanos()));
@@ -343,37 +349,23 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
 /// Returns whether only some runs have a violation, an ISR change or harmed records, or their longest
 /// waits differ by more than a factor of two.
 fn results_differ(details: &Details) -> bool {
-    let results = details.runs.iter().map(|run| {
-        let waits = run
-            .summary
-            .history
-            .overview
-            .iter()
-            .map(|(_, totals)| totals.wait_max);
-        let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
-        let harm = ["records_lost", "records_duplicated", "records_failed"]
-            .map(|name| run.record.value(name) > Some(0.0));
-        let isr = (
-            run.summary.isr_shrinks + run.summary.isr_expands == 0,
-            run.summary.history.health.unhealthy,
-        );
-        (
-            (
-                run.record
-                    .checks
-                    .iter()
-                    .flat_map(|it| &it.violation)
-                    .count(),
-                isr,
-                harm,
-            ),
-            wait,
-        )
-    });
-    let results = Vec::from_iter(results);
-    let differs =
-        |(kind, wait): &(_, u64)| results.iter().any(|it| it.0 != *kind || it.1 / 2 > *wait);
-    results.iter().any(differs)
+    let wait_ns = |run: &RunDetails| {
+        let waits = run.summary.history.overview.iter().map(|it| it.1.wait_max);
+        waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos()
+    };
+    let symptoms = |RunDetails {
+                        record, summary, ..
+                    }: &RunDetails| {
+        let violations = record.checks.iter().flat_map(|it| &it.violation).count();
+        let has_isr_changes = summary.isr_shrinks + summary.isr_expands > 0;
+        let unhealthy = summary.history.health.unhealthy;
+        let harms = ["records_lost", "records_duplicated", "records_failed"]
+            .map(|name| record.value(name) > Some(0.0));
+        (violations, has_isr_changes, unhealthy, harms)
+    };
+    let differ = |a, b| symptoms(a) != symptoms(b) || wait_ns(a) / 2 > wait_ns(b);
+    let runs = &details.runs;
+    runs.iter().any(|a| runs.iter().any(|b| differ(a, b)))
 }
 
 /// Lengthens the sampling interval of a large cluster, in which sampling would take most of the time.

@@ -116,7 +116,10 @@ fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Span> {
 
 impl Playback {
     pub(crate) fn of(run: &RunDetails, plan: &Plan) -> Playback {
-        let (log, spec, summary, histories) = (&run.log, &run.spec, &run.summary, &run.partitions);
+        let log = &run.log;
+        let spec = &run.spec;
+        let summary = &run.summary;
+        let histories = &run.partitions;
         let mut kept = Vec::from_iter(0..histories.len());
         kept.sort_by_key(|&index| Reverse(histories[index].changes()));
         kept.truncate(PARTITIONS_MAX);
@@ -130,7 +133,7 @@ impl Playback {
             name: name.to_string(),
             brokers: name.brokers.clone(),
             history: (history.changes() > 0
-                || !history.unwritable.is_empty()
+                || !history.outages.is_empty()
                 || kept.contains(&index))
             .then(|| History::of(history, weak_topics.contains(&&name.topic))),
         });
@@ -245,9 +248,14 @@ impl History {
             .isr
             .iter()
             .map(|steps| Vec::from_iter(steps.iter().map(|&(at, is_in)| (ms(at), is_in))));
-        let outages = history.unwritable.iter().map(|&(from, to, reason)| {
-            let is_partial = has_weak_acks && blocks_only_acks_all(reason);
-            (ms(from), ms(to), describe_outage(reason), is_partial)
+        let outages = history.outages.iter().map(|it| {
+            let is_partial = has_weak_acks && blocks_only_acks_all(it.reason);
+            (
+                ms(it.from_ns),
+                ms(it.until_ns),
+                describe_outage(it.reason),
+                is_partial,
+            )
         });
         History {
             leaders: history
@@ -258,7 +266,7 @@ impl History {
             stale_leaders: history
                 .stale_leaders
                 .iter()
-                .map(|&(from, to, broker)| (ms(from), ms(to), broker))
+                .map(|it| (ms(it.from_ns), ms(it.until_ns), it.broker))
                 .collect(),
             outages: outages.collect(),
             isr: isr.collect(),

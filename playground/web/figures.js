@@ -33,9 +33,8 @@ isrlab.figures = (() => {
     };
   }
 
-  /** `figures` has the name, the title and the drawing of each. */
   function list(figures, time, isZoomed, handlers) {
-    const figure = ([id, title, drawing]) => {
+    const figure = ({ name: id, title, drawing }) => {
       const { left, right, range } = drawing;
       const now = (time - range[0]) / (range[1] - range[0]);
       const axis = h(

@@ -53,8 +53,12 @@ fn title(
         CheckKind::Setting => format!("setting {} is used", check.name),
         _ => check.name.clone(),
     };
-    title.extend((!check.cause.is_empty()).then(|| format!(":{}", check.cause)));
-    title.extend((!settings.is_empty()).then(|| format!(" [{settings}]")));
+    if !check.cause.is_empty() {
+        title += &format!(":{}", check.cause);
+    }
+    if !settings.is_empty() {
+        title += &format!(" [{settings}]");
+    }
     title
 }
 

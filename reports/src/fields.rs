@@ -140,9 +140,9 @@ impl Namer<'_> {
 
     fn name(&mut self, field: &str, index: usize) -> Option<Value> {
         let partitions = &self.layout.partitions;
-        self.found
-            .brokers
-            .extend(BROKER_FIELDS.contains(&field).then_some(index as i32));
+        if BROKER_FIELDS.contains(&field) {
+            self.found.brokers.push(index as i32);
+        }
         Some(match field {
             "partition" | "partition_index" => {
                 self.found.partitions.push(index);

@@ -1,6 +1,6 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
 
-use isrlab_runner::{Check, CheckKind, Headline, SHARES, Status, Violation};
+use isrlab_runner::{Check, CheckKind, Headline, PROPORTIONS, Status, Violation};
 use isrlab_sim::cluster::Metric;
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
@@ -19,7 +19,7 @@ pub(crate) fn unit(metric: &str) -> &'static str {
 
 /// Describes a metric or a share of runs, in whole sentences.
 pub(crate) fn doc(metric: &str) -> String {
-    let share = SHARES
+    let share = PROPORTIONS
         .iter()
         .find(|share| share.name == metric)
         .map(|share| format!("Share of runs in which {}", share.doc));
@@ -78,12 +78,13 @@ pub(crate) fn clause(check: &Check) -> String {
 
 /// Returns the words before the time of a violation. Two properties are checked later than they fail.
 pub(crate) fn time_label(check: &Check) -> &'static str {
-    match [Property::LogsAgree, Property::Recovers]
+    if [Property::LogsAgree, Property::Recovers]
         .iter()
         .any(|it| it.name() == check.name)
     {
-        true => "found at",
-        false => "first at",
+        "found at"
+    } else {
+        "first at"
     }
 }
 

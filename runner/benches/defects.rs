@@ -10,7 +10,7 @@ use isrlab_runner::fuzz::{
     BATCH_SEEDS, CAMPAIGN_SEEDS, Corpus, Coverage, Generator, random_cluster,
 };
 use isrlab_runner::shrink::{checks, shrink};
-use isrlab_runner::{CheckKind, Control, Finding, Plan, cores, parallel, run};
+use isrlab_runner::{CheckKind, Control, Finding, Plan, Sampling, cores, parallel, run};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -135,7 +135,7 @@ fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option
             let run = run(
                 &cell,
                 cell.scenario.seed(),
-                false,
+                Sampling::ForChecks,
                 &mut coverage,
                 &mut |_| true,
             )

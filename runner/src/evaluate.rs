@@ -88,10 +88,14 @@ fn add_expected_violation(checks: &mut Vec<Check>, property: &str, at: SimTime) 
 /// Returns a check for each violated property and cause, and then one for each other property that applies.
 fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     let findings = &summary.history;
-    let kind_of = |property: Property, is_allowed| match is_allowed {
-        _ if property.is_self_check() => CheckKind::SelfCheck,
-        true => CheckKind::AllowedLoss,
-        false => CheckKind::Guarantee,
+    let kind_of = |property: Property, is_allowed| {
+        if property.is_self_check() {
+            CheckKind::SelfCheck
+        } else if is_allowed {
+            CheckKind::AllowedLoss
+        } else {
+            CheckKind::Guarantee
+        }
     };
     let mut checks: Vec<Check> = Vec::new();
     for found in &findings.violations {
@@ -123,7 +127,8 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             .find(|other| other.key() == check.key() && other.status == status);
         match same.and_then(|same| same.violation.as_mut()) {
             Some(sum) => {
-                (sum.partitions, sum.records) = (sum.partitions + 1, sum.records + found.records)
+                sum.partitions += 1;
+                sum.records += found.records;
             }
             None => checks.push(check),
         }
@@ -146,10 +151,8 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
 /// Whether the cluster has the mirror, the share group or the timestamps that a property is about.
 fn applies(property: Property, spec: &ClusterSpec) -> bool {
     use Property::*;
-    let (has_mirror, has_group) = (
-        !spec.lag.mirrors.is_empty(),
-        !spec.lag.share_groups.is_empty(),
-    );
+    let has_mirror = !spec.lag.mirrors.is_empty();
+    let has_group = !spec.lag.share_groups.is_empty();
     match property {
         LagNeverUnderstated | LagNeverNegative | LagMonotone => has_mirror || has_group,
         LagReachesZero => has_mirror,
@@ -170,7 +173,8 @@ fn untested(property: Property, spec: &ClusterSpec, summary: &RunSummary) -> Opt
     if let Some(reason) = summary.exercised.suspended.reason(property) {
         return Some(reason.to_owned());
     }
-    let (findings, timestamps) = (&summary.history, &summary.timestamps);
+    let findings = &summary.history;
+    let timestamps = &summary.timestamps;
     let RecordCounts { kept, lost, .. } = findings.records;
     let reason = match property {
         Property::AcknowledgedIsKept if kept + lost == 0 => "nothing was acknowledged",
@@ -197,14 +201,14 @@ fn untested(property: Property, spec: &ClusterSpec, summary: &RunSummary) -> Opt
             "no LogAppendTime was stored"
         }
         _ if summary.exercised.premises.contains(property) => return None,
-        Property::LeavesInTime => "never due",
+
         Property::ReassignedInSync => "no replica was added",
         Property::RetryIsRecognised
             if findings.has_idempotence && !spec.profile.keeps_five_batches =>
         {
             "not promised by this version"
         }
-        Property::RetryIsRecognised => "never due",
+        Property::LeavesInTime | Property::RetryIsRecognised => "never due",
         Property::LagNeverUnderstated
         | Property::LagNeverNegative
         | Property::LagMonotone
@@ -237,7 +241,15 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
             Status::Undecided,
             format!("the run ended within its time limit, with the condition false since {since}"),
         ),
-        _ if result.is_tested => (Status::Held, format!("{} held{known}", result.text)),
+        _ if result.is_tested => match result.unseen_stall {
+            Some(stall) => (
+                Status::Undecided,
+                format!(
+                    "a leader committed no record for {stall}, which is longer than any outage"
+                ),
+            ),
+            None => (Status::Held, format!("{} held{known}", result.text)),
+        },
         _ => (Status::NotTested, format!("its premise never held{known}")),
     };
     let violation = result.violation.clone().map(|first| Violation {

@@ -20,10 +20,10 @@ pub mod layout;
 mod panic;
 mod parts;
 mod plan;
+mod proportion;
 mod real;
 mod results;
 mod run;
-mod share;
 pub mod shrink;
 pub mod stats;
 mod unvalidated;
@@ -37,10 +37,10 @@ pub use finding::{EXPECTATION, Finding};
 pub use headline::{HEADLINES, Harm, Headline};
 pub use parts::{Parts, work};
 pub use plan::{Cell, Plan, Seeds, plottable, quoted};
+pub use proportion::{PROPORTIONS, Proportion};
 pub use real::{NOT_OBSERVED, Reproduction, Row};
 pub use results::{CellResult, Results};
-pub use run::{Run, RunRecord, run, run_unobserved, simulate};
-pub use share::{SHARES, Share};
+pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};
 
 /// The version of isrlab, as manifests record it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

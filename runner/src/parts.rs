@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use isrlab_sim::engine::SimTime;
 use serde::{Deserialize, Serialize};
 
-use crate::folder::{AtomicFile, FolderKind, read_member};
+use crate::folder::{AtomicFile, CommandKind, read_member};
 use crate::fuzz::{self, BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 use crate::{
     Cell, Control, Plan, Progress, Results, RunError, RunRecord, parallel, run_unobserved,
@@ -86,7 +86,7 @@ impl<'a> Parts<'a> {
     /// Returns the most runs in a part, and the number of consecutive runs that no part crosses.
     fn sizes(&self) -> (usize, usize) {
         match self.plan.kind {
-            FolderKind::Fuzz => (CAMPAIGN_SEEDS, self.plan.seeds.count as usize),
+            CommandKind::Fuzz => (CAMPAIGN_SEEDS, self.plan.seeds.count as usize),
             _ => (
                 self.plan.runs().div_ceil(PARTS).min(PART_RUNS_MAX),
                 self.plan.runs(),
@@ -101,10 +101,8 @@ impl<'a> Parts<'a> {
 
     fn runs(&self, number: usize) -> Range<usize> {
         let (size, group) = self.sizes();
-        let (first, start) = (
-            number / group.div_ceil(size) * group,
-            number % group.div_ceil(size) * size,
-        );
+        let first = number / group.div_ceil(size) * group;
+        let start = number % group.div_ceil(size) * size;
         first + start..first + group.min(start + size)
     }
 
@@ -161,7 +159,7 @@ impl<'a> Parts<'a> {
     /// # Errors
     /// If a cell cannot be simulated, or a part cannot be saved.
     pub fn run(&mut self, run_one: &RunOne<'_>) -> Result<(), RunError> {
-        if self.plan.kind == FolderKind::Fuzz {
+        if self.plan.kind == CommandKind::Fuzz {
             return self.search();
         }
         let finish = |number| {
@@ -187,7 +185,8 @@ impl<'a> Parts<'a> {
         for index in 0..campaigns {
             let parts = (0..plan.cells()).map(|cell| self.load(cell * campaigns + index));
             let mut parts: Vec<Part> = parts.collect::<Result<_, _>>()?;
-            let (mut seeds, mut deadline) = (0, Instant::now() + SAVE_INTERVAL);
+            let mut seeds = 0;
+            let mut deadline = Instant::now() + SAVE_INTERVAL;
             while !self.control.is_stopped() {
                 seeds = parts.iter().map(Part::runs_done).fold(seeds, Ord::max);
                 if let Some(part) = parts.iter_mut().find(|part| part.runs_done() < seeds) {
@@ -236,7 +235,7 @@ impl<'a> Parts<'a> {
         let mut cached: Option<Cell> = None;
         while part.runs_done() < runs_max && may_start() {
             let done = part.runs_done();
-            if plan.kind == FolderKind::Fuzz {
+            if plan.kind == CommandKind::Fuzz {
                 part.campaign.advance(
                     plan,
                     runs.start,
@@ -277,10 +276,11 @@ impl<'a> Parts<'a> {
         mut visit: impl FnMut(&RunRecord) -> Result<(), RunError>,
     ) -> Result<Results, RunError> {
         let parts = (0..self.count()).map(|number| self.load(number));
-        if self.plan.kind == FolderKind::Fuzz {
+        if self.plan.kind == CommandKind::Fuzz {
             let mut plan = self.plan.clone();
             if let Some(seeds) = self.seeds_in_budget {
-                (plan.seeds.count, plan.budget) = (seeds, None);
+                plan.seeds.count = seeds;
+                plan.budget = None;
             }
             let cell_of = |part: &Part| self.plan.run(self.runs(part.number).start).0;
             return fuzz::results(
@@ -304,7 +304,8 @@ impl<'a> Parts<'a> {
 /// # Errors
 /// If the input is invalid or of another version, or a cell cannot be simulated.
 pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
-    let (plan, stop) = (Plan::from_json(plan)?, AtomicBool::new(false));
+    let plan = Plan::from_json(plan)?;
+    let stop = AtomicBool::new(false);
     let parts = Parts::new(&plan, Path::new(""), Control::without_progress(&stop));
     let part = serde_json::from_str::<Part>(part)
         .ok()

@@ -11,9 +11,9 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use serde::{Deserialize, Serialize};
 
-use crate::folder::FolderKind;
+use crate::folder::CommandKind;
 use crate::layout::Layout;
-use crate::{Check, Control, RunError, SHARES, VERSION, parallel};
+use crate::{Check, Control, PROPORTIONS, RunError, VERSION, parallel};
 
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
@@ -28,7 +28,7 @@ const RUNS_MAX: usize = 1_000_000_000;
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// `Replay`, `Sweep`, `Fuzz` or `Reproduce`, which repeats the first seed.
-    pub kind: FolderKind,
+    pub kind: CommandKind,
     /// Overrides are already applied.
     pub scenario: Scenario,
     /// The library name or path of the scenario, for commands that repeat a run; empty for random clusters.
@@ -41,7 +41,7 @@ pub struct Plan {
     pub seeds: Seeds,
     /// The most runs at the same time. Results do not depend on it.
     pub threads: usize,
-    /// The names of the metrics and of the fractions of runs ([`SHARES`]) to plot.
+    /// The names of the metrics and of the fractions of runs ([`PROPORTIONS`]) to plot.
     pub plots: Vec<&'static str>,
     /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
@@ -68,7 +68,7 @@ pub struct Seeds {
 #[derive(Serialize, Deserialize)]
 struct StoredPlan {
     version: String,
-    kind: FolderKind,
+    kind: CommandKind,
     layers: Vec<Layer>,
     /// The name and the text of each recorded file.
     inputs: Vec<(String, String)>,
@@ -111,7 +111,7 @@ impl Plan {
     /// A replay of the scenario as it is written, on one thread.
     pub fn replay(scenario: Scenario, reference: &str) -> Self {
         Plan {
-            kind: FolderKind::Replay,
+            kind: CommandKind::Replay,
             reference: reference.to_owned(),
             profiles: scenario.selected().to_vec(),
             axes: Vec::new(),
@@ -139,7 +139,7 @@ impl Plan {
         vary: &[impl AsRef<str>],
         seeds: Option<u64>,
     ) -> Result<Self, RunError> {
-        self.kind = FolderKind::Sweep;
+        self.kind = CommandKind::Sweep;
         for text in vary.iter().map(AsRef::as_ref) {
             self.axes.push(text.parse().map_err(|error| {
                 let accepted = VaryError::ACCEPTED;
@@ -220,7 +220,7 @@ impl Plan {
 
     /// The virtual time of `runs` runs, in nanoseconds; 0 for random scenarios, whose lengths are unknown.
     pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
-        if self.kind == FolderKind::Fuzz {
+        if self.kind == CommandKind::Fuzz {
             return 0;
         }
         self.scenario
@@ -238,7 +238,7 @@ impl Plan {
     /// otherwise a replay.
     pub(crate) fn violation_command(&self, cell: usize, seed: u64, check: &Check) -> String {
         // The scenario of a seed depends on all earlier seeds, and no seed selects a real run.
-        if matches!(self.kind, FolderKind::Fuzz | FolderKind::Reproduce) {
+        if matches!(self.kind, CommandKind::Fuzz | CommandKind::Reproduce) {
             return self.command();
         }
         let Some(violation) = check.violation.as_ref().filter(|it| it.invariant.is_some()) else {
@@ -246,10 +246,8 @@ impl Plan {
         };
         let to = SimDuration::from_nanos(violation.at_ns);
         let from = SimDuration::from_millis(to.as_millis().saturating_sub(TRACE_LEAD_MS));
-        let (trace, partition) = (
-            self.run_command("trace", cell, seed),
-            quoted(&violation.partition),
-        );
+        let trace = self.run_command("trace", cell, seed);
+        let partition = quoted(&violation.partition);
         format!("{trace} --partition {partition} --from {from} --to {to}")
     }
 
@@ -273,7 +271,7 @@ impl Plan {
         for (name, value) in &self.real_options {
             option(name, value);
         }
-        let is_simulated = self.kind != FolderKind::Reproduce;
+        let is_simulated = self.kind != CommandKind::Reproduce;
         if is_simulated {
             option("--seed", &self.seeds.first.to_string());
         }
@@ -282,7 +280,7 @@ impl Plan {
                 "--budget",
                 &SimDuration::from_millis(budget.as_millis() as u64).to_string(),
             );
-        } else if is_simulated && (self.kind != FolderKind::Replay || self.seeds.count > 1) {
+        } else if is_simulated && (self.kind != CommandKind::Replay || self.seeds.count > 1) {
             option("--seeds", &self.seeds.count.to_string());
         }
         for name in &self.allow {
@@ -291,8 +289,12 @@ impl Plan {
         self.plots
             .iter()
             .for_each(|metric| option("--plot", metric));
-        words.extend(self.no_shrink.then(|| "--no-shrink".to_owned()));
-        words.extend(self.strict.then(|| "--strict".to_owned()));
+        if self.no_shrink {
+            words.push("--no-shrink".to_owned());
+        }
+        if self.strict {
+            words.push("--strict".to_owned());
+        }
         words.join(" ")
     }
 
@@ -311,7 +313,7 @@ impl Plan {
                 words.extend([option.to_owned(), quoted(&file)]);
             }
         }
-        if self.kind == FolderKind::Fuzz && profiles.iter().cloned().eq(Profile::all()) {
+        if self.kind == CommandKind::Fuzz && profiles.iter().cloned().eq(Profile::all()) {
             words.push("--all-profiles".to_owned());
         } else {
             for profile in profiles {
@@ -360,13 +362,13 @@ impl Plan {
         let profile = self.profile(number);
         let prepare = || {
             let scenario = match self.kind {
-                FolderKind::Sweep => self.scenario.at(&self.point(number))?,
+                CommandKind::Sweep => self.scenario.at(&self.point(number))?,
                 _ => self.scenario.clone(),
             };
             Cell::new(number, scenario, profile)
         };
         prepare().map_err(|diagnostics| match self.kind {
-            FolderKind::Sweep => {
+            CommandKind::Sweep => {
                 self.in_cell(number, RunError::refused(format!("\n{diagnostics}")))
             }
             _ => RunError::refused(diagnostics.to_string()),
@@ -398,7 +400,7 @@ impl Plan {
         self.check_options()?;
         let check = |cell| match self.kind {
             _ if control.is_stopped() => Err(RunError::Interrupted),
-            FolderKind::Fuzz => crate::fuzz::check(self, cell).map(Some),
+            CommandKind::Fuzz => crate::fuzz::check(self, cell).map(Some),
             _ => self.prepare(cell).map(|_| Some(())),
         };
         parallel(self.threads, self.cells(), check).map(drop)
@@ -524,12 +526,15 @@ impl Plan {
     }
 }
 
-/// Parses the value of `--plot`: the name of a metric or of one of [`SHARES`].
+/// Parses the value of `--plot`: the name of a metric or of one of [`PROPORTIONS`].
+///
+/// # Errors
+/// If the name is unknown. The message suggests similar ones.
 pub fn plottable(name: &str) -> Result<&'static str, RunError> {
     let names = || {
-        SHARES
+        PROPORTIONS
             .iter()
-            .map(|share| share.name)
+            .map(|it| it.name)
             .chain(METRICS.iter().map(|metric| metric.name))
     };
     names()
@@ -554,7 +559,7 @@ mod tests {
     fn plan() -> Plan {
         let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
         Plan {
-            kind: FolderKind::Sweep,
+            kind: CommandKind::Sweep,
             profiles: scenario.profiles()[..2].to_vec(),
             axes: vec![
                 "replica.lag.time.max.ms=5s,10s,30s".parse().unwrap(),

@@ -21,11 +21,22 @@ const PROPERTIES: [Property; 6] = [
     Recovers,
 ];
 
-#[rustfmt::skip]
 const OBSERVED_METRICS: &[&str] = &[
-    "records_offered", "records_acked", "records_kept", "records_lost", "records_failed", "records_duplicated",
-    "records_read", "records_read_then_lost", "produce_wait_ms_max", "leader_changes",
-    "isr_shrinks", "isr_expands", "isr_flaps", "isr_stayed_out", "under_replicated_clock_ms",
+    "records_offered",
+    "records_acked",
+    "records_kept",
+    "records_lost",
+    "records_failed",
+    "records_duplicated",
+    "records_read",
+    "records_read_then_lost",
+    "produce_wait_ms_max",
+    "leader_changes",
+    "isr_shrinks",
+    "isr_expands",
+    "isr_flaps",
+    "isr_stayed_out",
+    "under_replicated_clock_ms",
 ];
 
 /// The facts about runs on real brokers that [`Results`](crate::Results) lacks.
@@ -66,7 +77,8 @@ pub struct Row {
 impl RunRecord {
     /// Evaluates a run on real brokers. No violated guarantee counts as expected, and nothing unobserved passes.
     pub fn real(cell: &Cell, summary: RunSummary) -> Self {
-        let (scenario, observer) = (&cell.scenario, ExpectationObserver::default());
+        let scenario = &cell.scenario;
+        let observer = ExpectationObserver::default();
         let ideal = scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
         let mut record = Run::new(cell, scenario.seed(), &observer, summary).record;
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
@@ -123,7 +135,8 @@ fn is_observed(metric: &str) -> bool {
 }
 
 fn skip(check: &mut Check, reason: &str) {
-    (check.status, check.evidence) = (Status::NotTested, reason.to_owned());
+    check.status = Status::NotTested;
+    check.evidence = reason.to_owned();
 }
 
 /// Reduces a built-in check to the part that was observed. Returns whether any part remains.
@@ -153,10 +166,8 @@ fn without_harm(real: &RunSummary) -> RunSummary {
         ..RunSummary::default()
     };
     let history = &mut ideal.history;
-    [
-        history.records.offered,
-        history.records.kept,
-        history.reads.read,
-    ] = [many; 3];
+    history.records.offered = many;
+    history.records.kept = many;
+    history.reads.read = many;
     ideal
 }

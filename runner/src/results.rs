@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_scenarios::Expectation;
+use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::folder::FolderKind;
+use crate::folder::CommandKind;
 use crate::fuzz::Search;
 use crate::stats::Moments;
 use crate::{
-    Check, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Plan, RunRecord, SHARES, Status,
+    Check, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, PROPORTIONS, Plan, RunRecord,
+    Status,
 };
 
 /// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
@@ -57,7 +58,7 @@ pub struct CellResult {
     pub runs_failed: u64,
     /// The seed with the worst outcome, then the most failed checks, and then the most serious harm.
     pub worst_seed: u64,
-    /// Each metric that has a value in some run, and each of [`SHARES`]. A search has none.
+    /// Each metric that has a value in some run, and each of [`PROPORTIONS`]. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
     metrics: BTreeMap<&'static str, Moments>,
     #[serde(skip)]
@@ -88,7 +89,8 @@ impl CellResult {
 
     fn add(&mut self, record: &RunRecord, strict: bool) {
         let outcome = record.outcome(strict);
-        (self.cell, self.runs) = (record.cell, self.runs + 1);
+        self.cell = record.cell;
+        self.runs += 1;
         self.runs_failed += u64::from(outcome >= Outcome::Failed);
         for (name, value) in record.values() {
             self.metrics.entry(name).or_default().add(value);
@@ -120,12 +122,29 @@ impl CellResult {
             .filter(|it| it.outcome(strict) >= Outcome::Failed);
         let severity = Some((rank, failed.count(), sizes.collect()));
         if severity > self.worst {
-            (self.worst, self.worst_seed) = (severity, record.seed);
+            self.worst = severity;
+            self.worst_seed = record.seed;
         }
     }
 }
 
 impl Results {
+    /// For a saved counterexample: returns a profile that repeats it, and its violation as a clause.
+    ///
+    /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
+    /// one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all of them hold.
+    pub fn model_violation(&self) -> Option<(&str, &str)> {
+        self.cells.iter().find_map(|cell| {
+            let mut checks = self
+                .checks
+                .iter()
+                .filter(|it| it.cell == Some(cell.cell) && it.check.kind == CheckKind::Expectation);
+            let all_held = checks.clone().all(|it| it.outcome == Outcome::Passed);
+            let marked = checks.find_map(|it| it.check.name.split_once(COUNTEREXAMPLE_MARK));
+            Some((cell.profile.as_str(), marked.filter(|_| all_held)?.1))
+        })
+    }
+
     /// Adds up the runs of a replay or sweep. They must be in the order of the plan; missing ones make it incomplete.
     ///
     /// # Errors
@@ -135,7 +154,8 @@ impl Results {
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
         let mut results = Results::new(plan);
-        let (mut cell, mut totals) = (CellResult::default(), Vec::new());
+        let mut cell = CellResult::default();
+        let mut totals = Vec::new();
         for record in records {
             let record = record?;
             if record.cell != cell.cell {
@@ -194,7 +214,8 @@ impl Results {
                 .any(|it| it.check.kind == CheckKind::Expectation);
         if plan.strict && !plan.axes.is_empty() && !is_covered {
             for expectation in plan.scenario.expectations() {
-                let (name, place) = (expectation.sentence(), plan.scenario.location_of(expectation));
+                let name = expectation.sentence();
+                let place = plan.scenario.location_of(expectation);
                 if expectation.is_under(plan.profile(number))
                     && !totals
                         .iter()
@@ -220,7 +241,7 @@ impl Results {
             let is_shown = |name| {
                 asked.contains(&name)
                     || Headline::find(name).is_some()
-                    || SHARES.iter().any(|it| it.name == name)
+                    || PROPORTIONS.iter().any(|it| it.name == name)
             };
             cell.metrics.retain(|name, _| is_shown(name));
         }
@@ -274,7 +295,8 @@ impl Results {
         let is_about_build = |it: &Expectation| it.is_under(&plan.profiles[0]);
         let expectations = plan.scenario.expectations();
         for (index, expectation) in expectations.iter().enumerate().filter(|_| is_complete) {
-            let (name, place) = (expectation.sentence(), plan.scenario.location_of(expectation));
+            let name = expectation.sentence();
+            let place = plan.scenario.location_of(expectation);
             let is_checked = self
                 .checks
                 .iter()
@@ -282,14 +304,14 @@ impl Results {
             let reason = match plan.kind {
                 _ if is_checked => continue,
                 // One build has one profile. If no expectation is for it, the first one says so.
-                FolderKind::Reproduce if !is_about_build(expectation) => {
+                CommandKind::Reproduce if !is_about_build(expectation) => {
                     if index > 0 || expectations.iter().any(is_about_build) {
                         continue;
                     }
                     let profile = plan.profiles[0].name();
                     format!("none of the scenario's expectations applies to {profile}")
                 }
-                FolderKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
+                CommandKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
                 _ => expectation.skip_reason(&plan.profiles),
             };
             checks.push(Check {
@@ -299,10 +321,10 @@ impl Results {
         }
         for unused in plan.scenario.unused_settings(&plan.axes) {
             checks.push(Check {
-                place: unused.place,
+                place: unused.place.clone(),
                 ..Check::new(
                     CheckKind::Setting,
-                    unused.name,
+                    unused.label(),
                     Status::NotTested,
                     unused.reason,
                 )

@@ -10,7 +10,7 @@ use isrlab_sim::cluster::{
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cell, Check, Outcome, RunError, SHARES, evaluate, unvalidated};
+use crate::{Cell, Check, Outcome, PROPORTIONS, RunError, evaluate, unvalidated};
 
 /// A run that reached its end.
 pub struct Run {
@@ -78,12 +78,15 @@ impl RunRecord {
         )
     }
 
-    /// Returns each of [`SHARES`] as 0 or 1, and then each metric. It omits those without a value.
+    /// Returns each of [`PROPORTIONS`] as 0 or 1, and then each metric. It omits those without a value.
     pub fn values(&self) -> impl Iterator<Item = (&'static str, f64)> {
-        let shares = SHARES
-            .iter()
-            .filter_map(|share| Some((share.name, f64::from(self.value(share.metric)? > 0.0))));
-        shares.chain(
+        let proportions = PROPORTIONS.iter().filter_map(|proportion| {
+            Some((
+                proportion.name,
+                f64::from(self.value(proportion.metric)? > 0.0),
+            ))
+        });
+        proportions.chain(
             (0..)
                 .zip(METRICS.iter())
                 .filter_map(|(index, metric)| Some((metric.name, self.metric(index)?.as_f64()))),
@@ -122,14 +125,23 @@ pub fn simulate(
     }
 }
 
-/// Runs a cell with one seed, and evaluates its checks. With `wants_samples`, the observer gets the scenario's samples.
+/// When a run takes the scenario's samples, which costs time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sampling {
+    /// For the observer.
+    Always,
+    /// Only if an expectation reads them.
+    ForChecks,
+}
+
+/// Runs a cell with one seed, and evaluates its checks.
 ///
 /// # Errors
 /// As for [`simulate`], which also explains `None`.
 pub fn run(
     cell: &Cell,
     seed: u64,
-    wants_samples: bool,
+    sampling: Sampling,
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<Run>, RunError> {
@@ -138,7 +150,8 @@ pub fn run(
         .expectations()
         .iter()
         .any(|it| it.applies_to(profile) && it.needs_samples());
-    let sample_every = (wants_samples || needs_samples).then(|| scenario.sample_every());
+    let sample_every =
+        (sampling == Sampling::Always || needs_samples).then(|| scenario.sample_every());
     let mut expectations = ExpectationObserver::new(scenario, profile);
     let observer = &mut Tee::new(&mut expectations, observer);
     let summary = simulate(&cell.spec, seed, sample_every, observer, keep_going)?;
@@ -146,12 +159,15 @@ pub fn run(
 }
 
 /// Like [`run`], and returns only the record.
+///
+/// # Errors
+/// As for [`simulate`].
 pub fn run_unobserved(
     cell: &Cell,
     seed: u64,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunRecord>, RunError> {
-    Ok(run(cell, seed, false, &mut NoObserver, keep_going)?.map(|run| run.record))
+    Ok(run(cell, seed, Sampling::ForChecks, &mut NoObserver, keep_going)?.map(|run| run.record))
 }
 
 /// A [`MetricValue`] that survives a round trip through JSON exactly.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use statrs::distribution::{ContinuousCDF, StudentsT};
 
-use crate::SHARES;
+use crate::PROPORTIONS;
 
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -36,7 +36,8 @@ impl Moments {
     /// Adds an observation, which must be finite.
     pub fn add(&mut self, value: f64) {
         if self.count == 0 {
-            (self.min, self.max) = (value, value);
+            self.min = value;
+            self.max = value;
         }
         self.count += 1;
         self.min = self.min.min(value);
@@ -71,9 +72,9 @@ impl Moments {
         (self.count > 1).then(|| (self.squares / (self.count - 1) as f64).max(0.0).sqrt())
     }
 
-    /// The 95 % interval of the mean: Wilson's if `metric` is one of [`SHARES`], and otherwise Student's.
+    /// The 95 % interval of the mean: Wilson's if `metric` is one of [`PROPORTIONS`], and otherwise Student's.
     pub fn interval(&self, metric: &str) -> Option<Interval> {
-        if SHARES.iter().any(|share| share.name == metric) {
+        if PROPORTIONS.iter().any(|it| it.name == metric) {
             wilson_interval((self.mean * self.count as f64).round() as u64, self.count)
         } else {
             // The interval of a rare count would reach below 0.
@@ -170,10 +171,8 @@ impl Quantiles {
         let last = self.total.checked_sub(1)?;
         let rank = share.clamp(0.0, 1.0) * last as f64;
         let rank_floor = rank.floor();
-        let (low, high) = (
-            self.observation(rank_floor as u64)?,
-            self.observation((rank_floor as u64 + 1).min(last))?,
-        );
+        let low = self.observation(rank_floor as u64)?;
+        let high = self.observation((rank_floor as u64 + 1).min(last))?;
         Some(low + (high - low) * (rank - rank_floor))
     }
 

@@ -112,10 +112,9 @@ pub(crate) struct ModelArgs<T> {
 
 impl CheckArgs {
     pub(crate) fn request(&self) -> Result<Request, RunError> {
-        let (options, mut values) = (&self.options, self.values.clone());
-        values
-            .resolve(print_selected)
-            .map_err(|error| RunError::refused(error.to_string()))?;
+        let options = &self.options;
+        let mut values = self.values.clone();
+        values.resolve(print_selected).map_err(RunError::refused)?;
         Ok(Request {
             values,
             threads: options.threads.map(usize::from),

@@ -19,12 +19,12 @@ use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
 };
 use isrlab_reports::document::play_command;
-use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Manifest, REPORT_FILE};
+use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE};
 use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, RunError, Status, quoted};
 use serde_json::json;
 
-use crate::annotate::unwritten;
 use crate::progress::Display;
+use crate::report::unwritten;
 use crate::{interrupt, output};
 
 pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
@@ -36,7 +36,8 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 /// Does the searches, and shows their progress and their final speed.
 fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
     let is_shown = !args.options.output.quiet;
-    let (display, mut last) = (Display::new(is_shown, "{msg}"), None);
+    let display = Display::new(is_shown, "{msg}");
+    let mut last = None;
     let results = args.check.run(request, &mut |progress| {
         let Progress {
             finished,
@@ -66,10 +67,10 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
     let claim = |folder| {
         Folder::claim(
             folder,
-            Manifest::new(FolderKind::Check, name, command_line()),
+            Manifest::new(CommandKind::Check, name, command_line()),
             // A check has no --force, so it replaces the check of any model.
             Manifest::find(folder)
-                .is_ok_and(|it| it.is_some_and(|it| it.kind == FolderKind::Check)),
+                .is_ok_and(|it| it.is_some_and(|it| it.kind == CommandKind::Check)),
         )
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
@@ -89,7 +90,7 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
                 ..Results::default()
             }
         }
-        results => results.map_err(|error| RunError::refused(error.to_string()))?,
+        results => results.map_err(RunError::refused)?,
     };
     checks.extend(results.checks(common.strict, |trace| {
         counterexample_text(trace, Detail::Story)
@@ -109,16 +110,17 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
         write_folder(folder, &results, Outcome::of(&checks), &view)
     });
     checks.extend(in_folder.as_ref().err().map(unwritten));
-    let written = [saved, in_folder];
 
     let mut document = document(&results, Outcome::of(&checks), &view);
     document.data["strict"] = json!(common.strict);
     let code = common.output.report(document, checks);
-    if let (Some(folder), [_, Ok(_)]) = (&common.out, &written) {
+    if let Some(folder) = &common.out
+        && in_folder.is_ok()
+    {
         output::note(&format!("Wrote {}", folder.join(REPORT_FILE).display()));
     }
     if !common.output.quiet {
-        let scenario = written.into_iter().find_map(|result| result.ok()?);
+        let scenario = saved.ok().flatten().or(in_folder.ok().flatten());
         note_how_to_play(common, &results, scenario.as_deref());
     }
     Ok((code, results))

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use isrlab_runner::{Control, Plan, cores, parallel, run, run_unobserved};
+use isrlab_runner::{Control, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes};
 use isrlab_sim::cluster::Observer;
@@ -183,7 +183,7 @@ impl Scenario {
         let run = run(
             &plan.prepare(0)?,
             plan.seeds.first,
-            true,
+            Sampling::Always,
             observer,
             &mut |_| true,
         )?;

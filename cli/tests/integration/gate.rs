@@ -591,3 +591,58 @@ fn reports_name_the_real_cause() {
         .out_has(wanted);
     }
 }
+
+#[test]
+fn an_outage_lasts_as_long_as_the_rule_waits_for_a_follower() {
+    for (wait, seconds, code) in [("10s", 14.0, 0), ("20s", 20.0, 1), ("1h", 40.0, 1)] {
+        let command = format!("replay cut-follower.toml --strict --set rule.wait={wait}");
+        assert_eq!(
+            (metric(&command, "unavailable_ms_max") / 1e3).round(),
+            seconds
+        );
+        run(&command).code(code);
+    }
+}
+
+#[test]
+fn writable_is_undecided_if_commits_stall_after_an_outage() {
+    run("replay cut-follower.toml --strict --set rule.wait=15s")
+        .code(3)
+        .out_has("a leader committed no record for");
+}
+
+#[test]
+fn a_limit_on_timestamps_is_undecided_before_an_election() {
+    let lab = lab();
+    lab.write(
+        "s.toml",
+        lab.read("cut-follower.toml")
+            .replace(r#""partition", from = 1, to = [3]"#, "'pause', broker = 1")
+            + "[[expect]]\nthat = 'sorted'\nholds = 'timestamp_records_back == 0'",
+    );
+    run_in(
+        &lab,
+        "replay s.toml --duration 22s --set topic.t.message.timestamp.type=LogAppendTime",
+    )
+    .out_has("\"sorted\" is undecided");
+}
+
+#[test]
+fn the_output_says_what_was_not_tested_of_a_rule() {
+    run("replay cut-follower.toml --profile kafka-4.4 --profile kafka-4.4+own --seeds 2")
+        .out_has("Not tested under kafka-4.4+own: leaves-in-time")
+        .out_has("give the fault a `spread`");
+    let lab = lab();
+    lab.write("r.toml", "high.watermark.waits = 'base || isr_size > 2'");
+    lab.run_line("isrlab check isr --rule r.toml --followers 1")
+        .out_has("r counts replicas")
+        .out_has("No guarantee requires commits");
+}
+
+#[test]
+fn a_parameter_without_its_unit_is_an_error_of_the_override() {
+    lab()
+        .run_line("isrlab replay cut-follower.toml --set rule.wait=5000")
+        .code(2)
+        .err_has("error: --set");
+}

@@ -5,7 +5,7 @@ use std::path::Path;
 use isrlab_reports::document;
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
-use isrlab_runner::folder::FolderKind;
+use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{Data, assert_data_eq, file};
 
@@ -107,7 +107,7 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let scenario = isrlab_scenarios::Scenario::parse(text, "flapping-map").unwrap();
     let sweep = scenario.sweep().unwrap().clone();
     let mut plan = Plan {
-        kind: FolderKind::Sweep,
+        kind: CommandKind::Sweep,
         axes: sweep.axes,
         ..Plan::replay(scenario, "flapping-map")
     };

@@ -1,8 +1,10 @@
 //! `isrlab reproduce` without Java.
 
 use isrlab_reports::document::reproduction;
-use isrlab_runner::folder::FolderKind;
-use isrlab_runner::{CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, run};
+use isrlab_runner::folder::CommandKind;
+use isrlab_runner::{
+    CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, run,
+};
 use isrlab_sim::cluster::NoObserver;
 use isrlab_sim::history::Cause;
 
@@ -37,9 +39,11 @@ fn bad_input_and_missing_programs_give_no_verdict() {
 fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let scenario = isrlab_scenarios::Scenario::from_library("forgotten-proposal");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
-    (plan.kind, plan.seeds.count) = (FolderKind::Reproduce, 3);
+    (plan.kind, plan.seeds.count) = (CommandKind::Reproduce, 3);
     let cell = plan.prepare(0).unwrap();
-    let run = run(&cell, 1, false, &mut NoObserver, &mut |_| true);
+    let run = run(&cell, 1, Sampling::ForChecks, &mut NoObserver, &mut |_| {
+        true
+    });
     let mut summary = run.unwrap().unwrap().summary;
     let real = Reproduction {
         outcomes: vec![Outcome::Passed, Outcome::Failed, Outcome::Incomplete],
@@ -77,7 +81,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
 fn expectations_for_other_profiles_give_one_note() {
     let scenario = isrlab_scenarios::Scenario::from_library("kafka-4485");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
-    plan.kind = FolderKind::Reproduce;
+    plan.kind = CommandKind::Reproduce;
     plan.strict = true;
     plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
     let record = RunRecord::real(&plan.prepare(0).unwrap(), Default::default());

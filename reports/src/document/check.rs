@@ -13,8 +13,8 @@ use serde_json::json;
 
 use super::counterexample::diagram;
 pub use super::counterexample::{Detail, counterexample_text};
-use super::property_table::{PropertyTable, status};
-use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty};
+use super::property_table::{PropertyTable, mark};
+use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::human::{count, counted};
 
 /// The maximum number of changed results that the terminal lists.
@@ -175,7 +175,7 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
         lines.remove(0)
     };
     Verdict {
-        status: outcome.into(),
+        mark: outcome.into(),
         headline,
         remarks: lines,
     }
@@ -215,7 +215,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
                 text += &format!("; {}", result.comparison);
             }
             Cell {
-                status: Some(status(result.verdict)),
+                mark: Some(mark(result.verdict)),
                 ..text.into()
             }
         })
@@ -280,7 +280,7 @@ fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
 fn searches(check: &Results, view: &CheckView) -> [Block; 3] {
     let unexercised = check.unexercised.iter().map(|name| {
         Item::new(
-            Status::Inconclusive,
+            Mark::Inconclusive,
             format!("Never tested: {name}"),
             Vec::new(),
         )
@@ -298,7 +298,7 @@ fn searches(check: &Results, view: &CheckView) -> [Block; 3] {
         .text("search", |report| match &report.stopped {
             None => Cell::from("complete"),
             Some(reason) => Cell {
-                status: Some(Status::Inconclusive),
+                mark: Some(Mark::Inconclusive),
                 ..format!("stopped: {}", reason.name()).into()
             },
         })
@@ -313,10 +313,8 @@ fn searches(check: &Results, view: &CheckView) -> [Block; 3] {
             .iter()
             .filter(|it| it.premise_states > 0)
             .map(|property| {
-                let (tested, violating) = (
-                    count(property.premise_states),
-                    count(property.violating_states),
-                );
+                let tested = count(property.premise_states);
+                let violating = count(property.violating_states);
                 format!(
                     "{} tested in {tested} states ({}), false in {violating}",
                     property.name, property.premise

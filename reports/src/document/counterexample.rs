@@ -28,12 +28,13 @@ pub enum Detail {
 pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
     let ViolatedProperty { name, statement } = &trace.violated;
     let length = counted(trace.steps.len().saturating_sub(1), "step");
-    let (heading, verdict) = match trace.holds {
-        true => (
+    let (heading, verdict) = if trace.holds {
+        (
             format!("{name} holds; its worst case has {length}"),
             "holds",
-        ),
-        false => (format!("{name} violated after {length}"), "violated"),
+        )
+    } else {
+        (format!("{name} violated after {length}"), "violated")
     };
     let mut text = wrap(&format!("{heading} ({})", trace.model), 0, 2);
     for step in trace.steps.iter().filter(|_| detail != Detail::Conclusion) {
@@ -45,15 +46,13 @@ pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
         );
     }
     text += &wrap(&format!("{verdict}: {statement}"), 2, 4);
-    text.extend(
-        trace
-            .conclusion
-            .iter()
-            .map(|line| match line.starts_with(COMMAND_MARK) {
-                true => format!("  {line}\n"),
-                false => wrap(line, 2, 4),
-            }),
-    );
+    text.extend(trace.conclusion.iter().map(|line| {
+        if line.starts_with(COMMAND_MARK) {
+            format!("  {line}\n")
+        } else {
+            wrap(line, 2, 4)
+        }
+    }));
     text
 }
 

@@ -7,7 +7,7 @@ use itertools::Itertools;
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
-use super::{Block, Cell, Document, Item, Section, Status, Table, Verdict};
+use super::{Block, Cell, Document, Item, Mark, Section, Table, Verdict};
 use crate::figure::Figure;
 
 const STYLE: &str = include_str!("../../assets/page.css");
@@ -58,8 +58,8 @@ impl Section {
 impl Verdict {
     /// Renders the verdict as an HTML fragment.
     pub fn markup(&self) -> Markup {
-        html! { div class={ "verdict " (self.status.css_class()) } {
-            p.headline { (self.status) " " span { (self.headline) } }
+        html! { div class={ "verdict " (self.mark.css_class()) } {
+            p.headline { (self.mark) " " span { (self.headline) } }
             @if !self.remarks.is_empty() {
                 ul { @for remark in &self.remarks { li { (remark) } } }
             }
@@ -133,10 +133,8 @@ fn policy(scripts: &[&str]) -> String {
 
 impl From<&Figure> for Block {
     fn from(figure: &Figure) -> Block {
-        let (text, svg) = (
-            format!("{}. {}", figure.title, figure.caption.join(" ")),
-            BASE64_STANDARD.encode(figure.svg_file().1),
-        );
+        let text = format!("{}. {}", figure.title, figure.caption.join(" "));
+        let svg = BASE64_STANDARD.encode(figure.svg_file().1);
         Block::Rendered(
             String::new(),
             html! { figure data-figure=(figure.name) { img alt=(text) src={ "data:image/svg+xml;base64," (svg) }; } },
@@ -144,20 +142,20 @@ impl From<&Figure> for Block {
     }
 }
 
-impl Status {
+impl Mark {
     fn css_class(self) -> &'static str {
         match self {
-            Status::Ok => "good",
-            Status::Failed => "bad",
-            Status::Warning | Status::Inconclusive => "unsure",
-            Status::Unmarked => "",
+            Mark::Ok => "good",
+            Mark::Failed => "bad",
+            Mark::Warning | Mark::Inconclusive => "unsure",
+            Mark::Unmarked => "",
         }
     }
 }
 
-impl Render for Status {
+impl Render for Mark {
     fn render(&self) -> Markup {
-        if *self == Status::Unmarked {
+        if *self == Mark::Unmarked {
             return Markup::default();
         }
         let label = format!("{self:?}").to_lowercase();
@@ -188,7 +186,7 @@ pub(super) fn command_line(label: &str, command: &str) -> Markup {
 impl Render for Item {
     fn render(&self) -> Markup {
         html! { li {
-            p.item { (self.status) " " (self.text) }
+            p.item { (self.mark) " " (self.text) }
             @for detail in &self.details { p.detail { (detail) } }
             @if let Some(command) = &self.command { (command_line("Repeat it:", command)) }
         } }
@@ -228,7 +226,7 @@ impl Render for Table {
 impl Render for Cell {
     fn render(&self) -> Markup {
         html! {
-            @if let Some(status) = self.status { (status) }
+            @if let Some(mark) = self.mark { (mark) }
             (self.text)
             @if !self.subtext.is_empty() { small { (self.subtext) } }
         }

@@ -11,7 +11,7 @@ use isrlab_kafka::logs::{
 use itertools::Itertools;
 use serde_json::json;
 
-use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty};
+use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::figure::observed;
 use crate::human::{count, counted, duration, listed, plural};
 
@@ -102,7 +102,7 @@ impl<'a> View<'a> {
             title: String::new(),
             scope: scope.join(", "),
             verdict: Verdict {
-                status: Status::Unmarked,
+                mark: Mark::Unmarked,
                 headline: self.headline(),
                 remarks: self.remarks(),
             },
@@ -180,7 +180,8 @@ impl<'a> View<'a> {
             history,
             truncations,
         } = self.logs;
-        let (counts, mut remarks) = (self.summary.isr_changes, Vec::new());
+        let counts = self.summary.isr_changes;
+        let mut remarks = Vec::new();
         let largest = truncations
             .iter()
             .filter_map(|it| Some((it.records?, it)))
@@ -194,7 +195,9 @@ impl<'a> View<'a> {
             )
         }));
         let mut add = |total: usize, one: &str, many: &str, rest: &str| {
-            remarks.extend((total > 0).then(|| format!("{} {rest}", plural(total, one, many))));
+            if total > 0 {
+                remarks.push(format!("{} {rest}", plural(total, one, many)));
+            }
         };
         let below = truncations.iter().filter(|it| it.high_watermark.is_some());
         add(
@@ -551,17 +554,21 @@ impl<'a> View<'a> {
             count(group.count),
             group.level.unwrap_or("without a level")
         )];
-        parts.extend(group.is_malformed.then(|| "not understood".to_owned()));
-        parts.extend(group.is_mixed.then(|| "with various wordings".to_owned()));
+        if group.is_malformed {
+            parts.push("not understood".to_owned());
+        }
+        if group.is_mixed {
+            parts.push("with various wordings".to_owned());
+        }
         parts.extend(group.period.map(|period| self.period(Some(period))));
-        parts.extend(
-            (!group.brokers.is_empty()).then(|| format!("logged by {}", listed(&group.brokers))),
-        );
+        if !group.brokers.is_empty() {
+            parts.push(format!("logged by {}", listed(&group.brokers)));
+        }
         parts.push(group.location.clone());
         let quotes = [group.text.clone()]
             .into_iter()
             .chain(group.exception.clone());
-        Item::new(Status::Unmarked, parts.join(", "), quotes.collect())
+        Item::new(Mark::Unmarked, parts.join(", "), quotes.collect())
     }
 }
 

@@ -47,7 +47,7 @@ pub struct Document {
 
 /// The status symbol in front of a verdict, list item or table cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
+pub enum Mark {
     /// `✓`: it passed.
     Ok,
     /// The cluster had a problem, but no check failed.
@@ -60,25 +60,25 @@ pub enum Status {
     Unmarked,
 }
 
-impl Status {
+impl Mark {
     fn symbol(self) -> &'static str {
         match self {
-            Status::Ok => "✓",
-            Status::Warning => "!",
-            Status::Failed => "✗",
-            Status::Inconclusive => "?",
-            Status::Unmarked => "",
+            Mark::Ok => "✓",
+            Mark::Warning => "!",
+            Mark::Failed => "✗",
+            Mark::Inconclusive => "?",
+            Mark::Unmarked => "",
         }
     }
 }
 
-impl From<Outcome> for Status {
+impl From<Outcome> for Mark {
     fn from(outcome: Outcome) -> Self {
         match outcome {
-            Outcome::NotApplicable | Outcome::Passed => Status::Ok,
-            Outcome::Tolerated | Outcome::Skipped => Status::Warning,
-            Outcome::Incomplete | Outcome::NothingRan => Status::Inconclusive,
-            Outcome::Failed | Outcome::Bug => Status::Failed,
+            Outcome::NotApplicable | Outcome::Passed => Mark::Ok,
+            Outcome::Tolerated | Outcome::Skipped => Mark::Warning,
+            Outcome::Incomplete | Outcome::NothingRan => Mark::Inconclusive,
+            Outcome::Failed | Outcome::Bug => Mark::Failed,
         }
     }
 }
@@ -86,7 +86,7 @@ impl From<Outcome> for Status {
 /// The summary at the top of a document.
 pub struct Verdict {
     /// The symbol in front of the headline.
-    pub status: Status,
+    pub mark: Mark,
     /// The main result, as plain text.
     pub headline: String,
     /// Further sentences, shown below the headline.
@@ -197,7 +197,7 @@ impl Block {
 
 /// An entry of a list.
 struct Item {
-    status: Status,
+    mark: Mark,
     text: String,
     details: Vec<String>,
     /// The command that reproduces it.
@@ -205,9 +205,9 @@ struct Item {
 }
 
 impl Item {
-    fn new(status: Status, text: String, details: Vec<String>) -> Self {
+    fn new(mark: Mark, text: String, details: Vec<String>) -> Self {
         Item {
-            status,
+            mark,
             text,
             details,
             command: None,

@@ -10,7 +10,7 @@ use maud::{Markup, Render, html};
 use textwrap::Options;
 use textwrap::core::display_width;
 
-use super::Status;
+use super::Mark;
 use super::text::{WIDTH, wrapped_lines};
 use crate::group::grouped;
 
@@ -42,17 +42,17 @@ struct Row {
 
 #[derive(Clone, Default)]
 struct Entry {
-    status: Option<Status>,
+    mark: Option<Mark>,
     text: String,
     /// The index of the result whose counterexample it links to.
     counterexample: Option<usize>,
 }
 
-pub(crate) fn status(verdict: Verdict) -> Status {
+pub(crate) fn mark(verdict: Verdict) -> Mark {
     match verdict {
-        Verdict::Holds => Status::Ok,
-        Verdict::Violated => Status::Failed,
-        _ => Status::Inconclusive,
+        Verdict::Holds => Mark::Ok,
+        Verdict::Violated => Mark::Failed,
+        _ => Mark::Inconclusive,
     }
 }
 
@@ -63,13 +63,13 @@ impl Entry {
         let Some(result) = sentence.results.iter().find(is_wanted) else {
             return Entry::plain("–".to_owned());
         };
-        let (status, text) = match result.verdict {
-            Verdict::NotTested => (Status::Inconclusive, "not tested"),
-            Verdict::Violated if sentence.allowed => (Status::Warning, &*result.detail),
-            verdict => (status(verdict), &*result.detail),
+        let (mark, text) = match result.verdict {
+            Verdict::NotTested => (Mark::Inconclusive, "not tested"),
+            Verdict::Violated if sentence.allowed => (Mark::Warning, &*result.detail),
+            verdict => (mark(verdict), &*result.detail),
         };
         Entry {
-            status: Some(status),
+            mark: Some(mark),
             text: text.to_owned(),
             counterexample: result
                 .cell
@@ -86,10 +86,10 @@ impl Entry {
 
     fn lines(&self, width: usize) -> Vec<String> {
         let options = Options::new(width).break_words(false);
-        match self.status {
-            Some(status) => {
-                let mark = format!("{}\u{a0}{}", status.symbol(), self.text);
-                wrapped_lines(mark.trim_end(), options)
+        match self.mark {
+            Some(mark) => {
+                let text = format!("{}\u{a0}{}", mark.symbol(), self.text);
+                wrapped_lines(text.trim_end(), options)
             }
             None => wrapped_lines(&self.text, options),
         }
@@ -148,9 +148,7 @@ impl PropertyTable {
                     let names = if alike == profiles {
                         "all".to_owned()
                     } else if alike.len() > PASSING_RULES_MAX
-                        && entries(alike[0])
-                            .iter()
-                            .all(|it| it.status == Some(Status::Ok))
+                        && entries(alike[0]).iter().all(|it| it.mark == Some(Mark::Ok))
                     {
                         format!("{} profiles", alike.len())
                     } else {
@@ -288,7 +286,7 @@ impl Render for PropertyTable {
                         th scope="row" rowspan=(row.lines.len()) { code { (row.name) } " " (row.sentence) }
                     }
                     @for entry in entries { td {
-                        @if let Some(status) = entry.status { (status) " " }
+                        @if let Some(mark) = entry.mark { (mark) " " }
                         (entry.text)
                         @if let Some(index) = entry.counterexample { " " a href={ "#trace-" (index) } { "(example)" } }
                     } }

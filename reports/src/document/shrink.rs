@@ -5,20 +5,22 @@ use isrlab_runner::{ExitCode, quoted};
 use itertools::Itertools;
 use serde_json::json;
 
-use super::{Block, Document, Section, Status, Verdict};
+use super::{Block, Document, Mark, Section, Verdict};
 use crate::human::{count, counted, duration};
 use crate::story::ShrunkFiles;
 
 /// Shows what failed, the sizes, the story and the files.
 pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document {
     let ShrunkFiles { story, .. } = files;
-    let (scenario, page) = (files.scenario.display(), files.page.display());
+    let scenario = files.scenario.display();
+    let page = files.page.display();
     let seeds = shrunk
         .other_seeds
         .map(|seeds @ SeedCount { failed, tried }| {
-            let warning = match seeds.needs_luck() {
-                true => " The failure needs lucky timing.",
-                false => "",
+            let warning = if seeds.needs_luck() {
+                " The failure needs lucky timing."
+            } else {
+                ""
             };
             format!("It also fails with {failed} of {tried} other seeds.{warning}")
         });
@@ -49,10 +51,10 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             counted(shrunk.runs, "run")
         ),
         verdict: Verdict {
-            status: if code == ExitCode::Held {
-                Status::Warning
+            mark: if code == ExitCode::Held {
+                Mark::Warning
             } else {
-                Status::Inconclusive
+                Mark::Inconclusive
             },
             headline: story.headline.clone(),
             remarks: remarks.into_iter().flatten().collect(),
@@ -92,10 +94,12 @@ fn sizes(before: Size, after: Size) -> String {
             ("duration", duration(size.duration_ms as f64)),
         ]
     });
-    let change =
-        |((name, before), (_, after)): ((&str, String), (&str, String))| match before == after {
-            true => format!("{name} {before}"),
-            false => format!("{name} {before} → {after}"),
-        };
+    let change = |((name, before), (_, after)): ((&str, String), (&str, String))| {
+        if before == after {
+            format!("{name} {before}")
+        } else {
+            format!("{name} {before} → {after}")
+        }
+    };
     before.into_iter().zip(after).map(change).join(", ") + "."
 }

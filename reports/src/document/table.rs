@@ -2,7 +2,7 @@
 
 use num_traits::AsPrimitive;
 
-use super::{Block, Status};
+use super::{Block, Mark};
 use crate::human;
 
 #[derive(Default)]
@@ -29,7 +29,7 @@ pub(crate) struct Cell {
     pub subtext: String,
     /// The number that `text` shows, if any.
     pub value: Option<f64>,
-    pub status: Option<Status>,
+    pub mark: Option<Mark>,
 }
 
 impl<T: Into<String>> From<T> for Cell {

@@ -20,7 +20,7 @@ impl Document {
         let verdict = &self.verdict;
         let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2) + "\n";
         out += &wrap(
-            format!("{} {}", verdict.status.symbol(), verdict.headline).trim_start(),
+            format!("{} {}", verdict.mark.symbol(), verdict.headline).trim_start(),
             0,
             2,
         );
@@ -47,7 +47,7 @@ fn block(block: &Block) -> String {
             let mut out = String::new();
             for item in items {
                 out += &wrap(
-                    format!("{} {}", item.status.symbol(), item.text).trim_start(),
+                    format!("{} {}", item.mark.symbol(), item.text).trim_start(),
                     2,
                     4,
                 );
@@ -197,7 +197,8 @@ fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> 
 
 /// Wraps a paragraph at [`WIDTH`]. The first line is indented by `indent` spaces, the others by `hanging_indent`.
 pub(super) fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
-    let (first, others) = (" ".repeat(indent), " ".repeat(hanging_indent));
+    let first = " ".repeat(indent);
+    let others = " ".repeat(hanging_indent);
     let options = Options::new(WIDTH)
         .initial_indent(&first)
         .subsequent_indent(&others)

@@ -57,7 +57,8 @@ impl Figure {
     pub fn draw(&self, width: f64, (from, to): Span) -> Drawing {
         let x = Some((from.max(self.x_range.0), to.min(self.x_range.1)));
         let x = x.filter(|x| x.1 - x.0 >= 1e-3).unwrap_or(self.x_range);
-        let (width, is_strip) = (width.clamp(320.0, 4_000.0), self.title.is_empty());
+        let width = width.clamp(320.0, 4_000.0);
+        let is_strip = self.title.is_empty();
         let columns = self.columns.min(self.panels.len()).max(1);
         let rows = || self.panels.iter().flat_map(|panel| &panel.rows);
         let extents = rows().map(|row| (row, row.extent(x))).collect();
@@ -93,19 +94,17 @@ impl Figure {
             sheet.paragraph(&self.title, 13);
         }
         let fault = Series::new("fault", FAULT_COLOUR, Data::Spans(ALL, Vec::new()));
-        legend.extend(
-            self.panels
-                .iter()
-                .any(|it| !it.faults.is_empty())
-                .then_some(&fault),
-        );
+        if self.panels.iter().any(|it| !it.faults.is_empty()) {
+            legend.push(&fault);
+        }
         sheet.legend(self.legend.iter().chain(legend));
         sheet.width = panel_width;
         for panels in self.panels.chunks(columns) {
             sheet.side_by_side(panels, Sheet::heading);
             sheet.side_by_side(panels, Sheet::panel);
         }
-        (sheet.origin, sheet.width) = (0.0, width);
+        sheet.origin = 0.0;
+        sheet.width = width;
         if !is_strip {
             let note = "A line that changes too fast follows its maxima, and is shaded down to its minima.";
             let sentences = self.caption.iter().map(String::as_str);
@@ -327,7 +326,8 @@ impl Sheet<'_> {
     fn side_by_side(&mut self, panels: &[Panel], draw: fn(&mut Self, &Panel)) {
         let (top, mut bottom) = (self.y, self.y);
         for (column, panel) in panels.iter().enumerate() {
-            (self.origin, self.y) = (self.width * column as f64, top);
+            self.origin = self.width * column as f64;
+            self.y = top;
             draw(self, panel);
             bottom = bottom.max(self.y);
         }
@@ -360,7 +360,9 @@ impl Sheet<'_> {
         faults.retain(|it| !it.1.is_empty());
         faults.sort_by(|a, b| a.1[0].0.total_cmp(&b.1[0].0));
         // The x from which each line is free.
-        let (mut free, mut omitted, top) = ([0.0; FAULT_LINES_MAX], 0_usize, self.y);
+        let mut free = [0.0; FAULT_LINES_MAX];
+        let mut omitted = 0_usize;
+        let top = self.y;
         for (name, spans) in faults {
             let width = text_width(name);
             let x = self.x_of(spans[0].0).min(self.width - width).max(0.0);
@@ -444,7 +446,8 @@ impl Sheet<'_> {
         self.y += if title.is_empty() { 2.0 } else { 5.0 };
         self.paragraph(&title, FONT_SIZE);
         self.y += 5.0;
-        let (top, has_lanes) = (self.y, matches!(row.y, Scale::Named(_)));
+        let top = self.y;
+        let has_lanes = matches!(row.y, Scale::Named(_));
         let [low, high] = [range.0, range.1].map(|y| row.y.position(y));
         // The padding keeps a line at 0 off the axis.
         let padding = 3.0 * (high - low) / row.height;
@@ -503,8 +506,8 @@ impl Sheet<'_> {
             elements.filter(|it| !matches!(it, Primitive::ClipStart { .. } | Primitive::ClipEnd)),
         );
         let mut legend_bottom = top;
-        let (cell_width, cell_height) =
-            (self.x_of(1.0) - self.x_of(0.0), row.height / (high - low));
+        let cell_width = self.x_of(1.0) - self.x_of(0.0);
+        let cell_height = row.height / (high - low);
         let is_long = |it: &Series| matches!(&it.data, Data::Cell { text, .. } if text_width(text) > 1.15 * cell_width);
         let texts_fit = cell_height >= 10.0 && !row.series.iter().any(is_long);
         for series in &row.series {

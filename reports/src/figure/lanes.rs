@@ -23,8 +23,11 @@ pub(crate) fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Ro
             |is_in| spans_where(isr.iter().map(|it| (ms(it.0), it.1 == Some(is_in))), end);
         let leaders = history.leaders.iter();
         let leads = spans_where(leaders.map(|it| (ms(it.0), it.1 == Some(broker))), end);
-        let stale = history.stale_leaders.iter().filter(|it| it.2 == broker);
-        let stale = stale.map(|it| (ms(it.0), ms(it.1))).collect();
+        let stale = history
+            .stale_leaders
+            .iter()
+            .filter(|it| it.broker == broker);
+        let stale = stale.map(|it| (ms(it.from_ns), ms(it.until_ns))).collect();
         let changes = |joined: bool, marker, offset: f64| {
             // A new replica starts outside the ISR, which is not a removal.
             let pairs = isr.array_windows().filter(|[old, new]| {
@@ -47,7 +50,12 @@ pub(crate) fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Ro
         ]);
         labels.push(format!("broker {broker}"));
     }
-    let unwritable = Vec::from_iter(history.unwritable.iter().map(|it| (ms(it.0), ms(it.1))));
+    let unwritable = Vec::from_iter(
+        history
+            .outages
+            .iter()
+            .map(|it| (ms(it.from_ns), ms(it.until_ns))),
+    );
     if !unwritable.is_empty() {
         series.push(bars("", RED, labels.len(), 0.8, unwritable));
         labels.push("no writes".into());

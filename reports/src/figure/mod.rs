@@ -56,7 +56,8 @@ pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
     if !overrides.is_empty() {
         seeds += &format!(", with {}", overrides.join(", "));
     }
-    let (scenario, version) = (plan.scenario.name(), isrlab_runner::VERSION);
+    let scenario = plan.scenario.name();
+    let version = isrlab_runner::VERSION;
     for figure in &mut figures {
         figure.title = format!("{scenario}: {}", figure.title);
         figure

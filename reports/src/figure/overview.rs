@@ -68,7 +68,8 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let rates = |run: &RunDetails, records: fn(&Interval) -> u64| {
         let intervals = run.summary.history.overview.iter().collect_vec();
         let rates = intervals.chunks(merged).map(|chunk| {
-            let (from, to) = (chunk[0].0.start, chunk[chunk.len() - 1].0.end);
+            let from = chunk[0].0.start;
+            let to = chunk[chunk.len() - 1].0.end;
             let records: u64 = chunk.iter().map(|it| records(&it.1)).sum();
             (ms(from), Some(records as f64 / (ms(to - from) / 1e3)))
         });
@@ -78,7 +79,8 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         .first()
         .map(|(run, _)| Series::line("offered", BEHIND, rates(run, |it| it.offered)).wide());
     let offered = Row::new("", Scale::Count, offered);
-    let (rate, mut series) = (offered.extent(ALL).1, offered.series);
+    let rate = offered.extent(ALL).1;
+    let mut series = offered.series;
     for ((run, name), style) in runs.iter().zip([0, 6, 2, 3, 1, 5, 7].into_iter().cycle()) {
         let lost = run
             .summary
@@ -104,7 +106,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
 }
 
 fn panel(run: &RunDetails) -> Panel {
-    let latencies = [
+    let mut latencies = vec![
         line(run, "maximum", BEHIND, |it| {
             it.wait_mean().map(|_| ms(it.wait_max.as_nanos()))
         })
@@ -113,6 +115,17 @@ fn panel(run: &RunDetails) -> Panel {
             Some(ms(it.wait_mean()?.as_nanos()))
         }),
     ];
+    if run.summary.history.records.stuck > 0 {
+        latencies.push(
+            line(
+                run,
+                "lower bound: still waiting at the end",
+                (RED, "2 2"),
+                |it| (it.pending > 0).then(|| ms(it.wait_max.as_nanos())),
+            )
+            .wide(),
+        );
+    }
     let partitions = [
         line(run, "under-replicated", BEHIND, |it| {
             Some(it.partitions.under_replicated.into())

@@ -9,12 +9,11 @@ const DENSE_TURNS: usize = 6;
 
 /// Returns the part of a line within a range of x.
 pub(crate) fn clipped(line: &[(f64, f64)], (from, to): (f64, f64)) -> Vec<(f64, f64)> {
-    let (start, end) = (
-        line.partition_point(|it| it.0 < from),
-        line.partition_point(|it| it.0 <= to),
-    );
+    let start = line.partition_point(|it| it.0 < from);
+    let end = line.partition_point(|it| it.0 <= to);
     let crossing = |index: usize, x: f64| {
-        let (a, b) = (line.get(index.checked_sub(1)?)?, line.get(index)?);
+        let a = line.get(index.checked_sub(1)?)?;
+        let b = line.get(index)?;
         Some((x, a.1 + (b.1 - a.1) * (x - a.0) / (b.0 - a.0)))
     };
     let inside = line.get(start..end).into_iter().flatten().copied();

@@ -156,8 +156,9 @@ impl Figure {
             self.panels
                 .iter_mut()
                 .for_each(|it| it.rows.retain(|row| row.title != title));
-            self.caption
-                .extend(has_data.then(|| format!("0 in every sample: {title}.")));
+            if has_data {
+                self.caption.push(format!("0 in every sample: {title}."));
+            }
         }
     }
 }

@@ -209,11 +209,14 @@ impl<'a> MetricPlot<'a> {
     /// Draws a panel for each profile group and each combination of the keys before the last two. Equal panels are merged.
     fn heat_map(mut self) -> Option<Figure> {
         let (other_keys, [down, across]) = self.grid.keys.split_last_chunk()?;
-        let (rows, columns, (low, high)) = (down.ascending(), across.ascending(), self.range);
+        let rows = down.ascending();
+        let columns = across.ascending();
+        let (low, high) = self.range;
         // The colour scale ends at round values.
         let high = if high > low { high } else { 1.0 };
         let (step, _) = self.scale().step((low, high), 6.0);
-        let (first, last) = ((low / step).floor(), (high / step).ceil());
+        let first = (low / step).floor();
+        let last = (high / step).ceil();
         self.range = (first * step, last * step);
         let legend = (first as i32..=last as i32).map(f64::from);
         let legend = legend
@@ -301,7 +304,8 @@ impl<'a> MetricPlot<'a> {
             .iter()
             .position_max_by_key(|key| (key.values.len() > 1, key.numbers.is_some()))?;
         let across = other_keys.remove(axis);
-        let (order, (x, is_logarithmic)) = (across.ascending(), positions(across));
+        let order = across.ascending();
+        let (x, is_logarithmic) = positions(across);
         let mut title = wording::label(self.metric).to_owned();
         if !other_keys.is_empty() {
             // A note describes the constant groups.
@@ -364,12 +368,16 @@ impl<'a> MetricPlot<'a> {
             .iter()
             .flat_map(|it| it.values.values())
             .any(|it| it.interval.is_some());
-        self.notes
-            .extend((omitted > 0).then(|| format!("{omitted} more lines are in cells.csv.")));
-        self.notes
-            .extend(has_intervals.then(|| "Error bars are 95 % intervals.".into()));
-        self.notes
-            .extend(is_logarithmic.then(|| "The x axis is logarithmic.".into()));
+        if omitted > 0 {
+            self.notes
+                .push(format!("{omitted} more lines are in cells.csv."));
+        }
+        if has_intervals {
+            self.notes.push("Error bars are 95 % intervals.".into());
+        }
+        if is_logarithmic {
+            self.notes.push("The x axis is logarithmic.".into());
+        }
         let (first, last) = (*x.first()?, *x.last()?);
         let padding = if last > first && across.numbers.is_some() {
             (last - first) * 0.03

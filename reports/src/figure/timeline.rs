@@ -25,15 +25,15 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let in_runs = |index: usize| details.runs.iter().map(move |run| &run.partitions[index]);
     let events = |index| {
         in_runs(index)
-            .map(|it| it.changes() + it.unwritable.len() as u64)
+            .map(|it| it.changes() + it.outages.len() as u64)
             .sum::<u64>()
     };
     // For each run: whether records were lost, and the magnitude of the time without writes.
     let harms = |index: usize| {
         details.runs.iter().map(move |run| {
             let mut losses = run.summary.history.losses.iter();
-            let outages = run.partitions[index].unwritable.iter();
-            let outage_ns: u64 = outages.map(|it| it.1 - it.0).sum();
+            let outages = run.partitions[index].outages.iter();
+            let outage_ns: u64 = outages.map(|it| it.until_ns - it.from_ns).sum();
             (
                 losses.any(|it| it.partition == index),
                 (outage_ns / 1_000_000_000).checked_ilog2(),
@@ -95,7 +95,8 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
 
 /// Draws the timeline of a real cluster. Returns `None` if no partition changed, or if the logs span no time.
 pub fn observed(logs: &Logs) -> Option<Figure> {
-    let (period, partitions) = (logs.input.period?, &logs.history.partitions);
+    let period = logs.input.period?;
+    let partitions = &logs.history.partitions;
     let end = observed::since_start(logs, period.last_ms).filter(|&end| end > 0)?;
     let (brokers, histories) = observed::partitions(logs);
     let ranked = (0..histories.len())
@@ -130,7 +131,7 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
 /// Returns a key that is equal for similar partitions.
 fn shape(it: &PartitionHistory, end_ns: u64) -> impl Ord + use<> {
     let tenth = it.first_shrink_ns.map(|at| at / (end_ns / 10).max(1));
-    let outages = it.unwritable.chunk_by(|one, next| one.1 == next.0).count();
+    let outages = it.joined_outages().count();
     (it.shrinks, it.expands, it.elections, outages, tenth)
 }
 
@@ -154,7 +155,8 @@ fn title(name: impl Display, group_size: usize) -> String {
 }
 
 fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
-    let (partition, samples) = (&run.partitions[index], run.log.samples.get(index)?);
+    let partition = &run.partitions[index];
+    let samples = run.log.samples.get(index)?;
     let brokers = &run.log.layout.partitions[index].brokers;
     let mut rows = vec![lanes(brokers, partition, ms(run.summary.duration_ns))];
     let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {

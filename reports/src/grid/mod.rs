@@ -1,6 +1,4 @@
 //! The cells of a sweep by their varied keys, for grids and figures.
-//!
-//! An *index* is a position in [`Results::cells`].
 
 mod quantity;
 
@@ -133,7 +131,8 @@ impl<'a> Grid<'a> {
 
     /// Returns the label of a metric, and its statistic over the seeds.
     pub(crate) fn title(&self, metric: &str) -> String {
-        let (label, seeds) = (wording::label(metric), self.results.plan.seeds.count);
+        let label = wording::label(metric);
+        let seeds = self.results.plan.seeds.count;
         let up_to = if self.results.is_complete() {
             ""
         } else {

@@ -75,6 +75,7 @@ impl Quantity {
             _ if key.unit() == Some("bytes") && !key.key().ends_with("bytes") => {
                 format!("{} (bytes)", key.key())
             }
+            _ if key.unit() == Some("per_s") => format!("{} (per s)", key.key()),
             _ => key.key().to_owned(),
         };
         let values = match key.unit() {
@@ -120,6 +121,10 @@ mod tests {
         assert_eq!(
             of("link.far.latency.median=1ms").title,
             "median latency of link far"
+        );
+        assert_eq!(
+            of("producer.p.rate=5/s,9/s").title,
+            "producer.p.rate (per s)"
         );
         let throttle = of("follower.replication.throttled.rate=25MB,1500kB");
         assert_eq!(throttle.values, ["25 MB/s", "1.5 MB/s"]);

@@ -14,7 +14,7 @@ use isrlab_sim::protocol::{IsrProfile, ProduceError};
 
 use super::kafka_errors::explain_produce_error;
 use crate::human::{count, counted, duration, ms, time};
-use crate::run_log::{Burst, PartitionHistory, RunLog};
+use crate::run_log::{Burst, Outage, PartitionHistory, RunLog, StaleLeader};
 
 /// A finished run.
 #[derive(Clone, Copy)]
@@ -59,7 +59,8 @@ fn cuts_off(broker: i32, side: &[Node], other: &[Node]) -> bool {
 
 impl<'a> Causes<'a> {
     pub(crate) fn new(run: LoggedRun<'a>) -> Self {
-        let (end, count) = (run.summary.duration_ns, run.log.layout.partitions.len());
+        let end = run.summary.duration_ns;
+        let count = run.log.layout.partitions.len();
         let mut causes = Causes {
             run,
             partitions: run.log.partitions(end),
@@ -107,10 +108,10 @@ impl<'a> Causes<'a> {
         up_to(leaders, at, |it| it.0).last()?.1
     }
 
-    /// Returns the start, the end and the broker of a stale leadership at this time.
-    pub(crate) fn stale_leader(&self, at: u64, partition: usize) -> Option<(u64, u64, i32)> {
+    /// Returns the replaced leader that still acts at this time.
+    pub(crate) fn stale_leader(&self, at: u64, partition: usize) -> Option<StaleLeader> {
         let mut periods = self.partitions[partition].stale_leaders.iter().copied();
-        periods.find(|it| (it.0..it.1).contains(&at))
+        periods.find(|it| (it.from_ns..it.until_ns).contains(&at))
     }
 
     /// Returns the broker's latest change of one of these kinds.
@@ -207,9 +208,10 @@ impl<'a> Causes<'a> {
             self.latest(at, broker, &[ShuttingDown, Started]),
             Some((_, ShuttingDown))
         );
-        let (coordinator, prefix) = match profile.controller.has_zookeeper() {
-            true => ("ZooKeeper", "zookeeper"),
-            false => ("The controller", "broker"),
+        let (coordinator, prefix) = if profile.controller.has_zookeeper() {
+            ("ZooKeeper", "zookeeper")
+        } else {
+            ("The controller", "broker")
         };
         match kind {
             Halted => vec!["Its log is longer than its leader's (KAFKA-3410).".to_owned()],
@@ -378,36 +380,39 @@ impl<'a> Causes<'a> {
                 .checked_sub(from.max(burst.created.as_nanos()))
         };
         let outages = history
-            .unwritable
+            .outages
             .iter()
-            .filter(|it| overlap(it.0, it.1).is_some());
+            .filter(|it| overlap(it.from_ns, it.until_ns).is_some());
         let outage = outages.max_by_key(|it| {
             (
-                is_under_min && it.2 == Unavailability::UnderMinIsr,
-                overlap(it.0, it.1),
+                is_under_min && it.reason == Unavailability::UnderMinIsr,
+                overlap(it.from_ns, it.until_ns),
             )
         });
         let stale = history
             .stale_leaders
             .iter()
-            .find(|it| overlap(it.0, it.1).is_some());
+            .find(|it| overlap(it.from_ns, it.until_ns).is_some());
         let earlier = match (stale, outage) {
             _ if is(ProduceError::NotLeaderOrFollower) => self.of_leader(at, partition),
-            (Some(&(from, _, broker)), _) if !is_under_min => because(
-                format!("Broker {broker} still acted as the leader."),
-                self.of_leader(from, partition),
+            (Some(stale), _) if !is_under_min => because(
+                format!("Broker {} still acted as the leader.", stale.broker),
+                self.of_leader(stale.from_ns, partition),
             ),
-            (_, Some(&(from, _, reason))) => {
-                let (name, outage) = (
-                    &self.run.log.layout.partitions[partition],
-                    describe_outage(reason),
-                );
+            (
+                _,
+                Some(&Outage {
+                    from_ns, reason, ..
+                }),
+            ) => {
+                let name = &self.run.log.layout.partitions[partition];
+                let outage = describe_outage(reason);
                 because(
                     format!(
                         "Producers could not write to {name} from {} on: {outage}.",
-                        time(ms(from))
+                        time(ms(from_ns))
                     ),
-                    self.of_outage(from, partition, reason),
+                    self.of_outage(from_ns, partition, reason),
                 )
             }
             _ => self.of_replicas(at, partition),

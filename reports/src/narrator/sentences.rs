@@ -22,7 +22,7 @@ use super::step::Weight::{Background, Key, Major, Minor, Process};
 use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
-use crate::run_log::{Append, Burst, Write};
+use crate::run_log::{Append, Burst, Outage, StaleLeader, Write};
 
 /// Shorter outages are omitted, because every leader change causes one.
 const OUTAGE_MIN_NS: u64 = 20_000_000;
@@ -111,7 +111,8 @@ fn describe_stall(cause: Cause) -> &'static str {
 
 impl<'a> Narrator<'a> {
     fn add(&mut self, at: SimTime, weight: Weight, text: String) -> &mut Draft<'a> {
-        let (index, mut draft) = (self.drafts.len(), Draft::new(at, weight, text));
+        let index = self.drafts.len();
+        let mut draft = Draft::new(at, weight, text);
         draft.partition = self.partition;
         self.drafts.push(draft);
         &mut self.drafts[index]
@@ -130,9 +131,10 @@ impl<'a> Narrator<'a> {
     /// Returns `weight` if the partition violates the property, or else `Minor`.
     fn weight_if(&self, partition: Option<usize>, property: Property, weight: Weight) -> Weight {
         let mut violations = self.run.summary.history.violations.iter();
-        match violations.any(|it| Some(it.partition) == partition && it.property == property) {
-            true => weight,
-            false => Minor,
+        if violations.any(|it| Some(it.partition) == partition && it.property == property) {
+            weight
+        } else {
+            Minor
         }
     }
 
@@ -471,7 +473,8 @@ impl<'a> Narrator<'a> {
         } = self.run;
         let producer = |batch: Batch| &spec.producers[batch.stream.producer as usize];
         let name = |batch: Batch| format!("batch {} of {}", batch.first, producer(batch).name);
-        let (mut latest, mut stalls) = (BTreeMap::new(), BTreeMap::new());
+        let mut latest = BTreeMap::new();
+        let mut stalls = BTreeMap::new();
         let mut by_partition = vec![Vec::new(); log.layout.partitions.len()];
         for violation in &summary.history.violations {
             by_partition[violation.partition].push(violation);
@@ -530,10 +533,8 @@ impl<'a> Narrator<'a> {
                             .add(at, weight, text)
                             .by([Broker(broker)]);
                     }
-                    let (retries, only) = (
-                        plural(retries, "retry", "retries"),
-                        if is_early { "only " } else { "" },
-                    );
+                    let retries = plural(retries, "retry", "retries");
+                    let only = if is_early { "only " } else { "" };
                     (
                         weight,
                         format!(
@@ -626,9 +627,12 @@ impl<'a> Narrator<'a> {
         let (causes, at) = (self.causes, SimTime::from_nanos);
         for (partition, history) in causes.partitions.iter().enumerate() {
             self.about(partition);
-            for &(from, _, broker) in &history.stale_leaders {
+            for &StaleLeader {
+                from_ns, broker, ..
+            } in &history.stale_leaders
+            {
                 self.add(
-                    at(from),
+                    at(from_ns),
                     Minor,
                     format!("broker {broker} still acts as the leader"),
                 )
@@ -637,27 +641,34 @@ impl<'a> Narrator<'a> {
                 .because(move || {
                     because(
                         "It has not received the controller's decision yet.",
-                        causes.of_leader(from, partition),
+                        causes.of_leader(from_ns, partition),
                     )
                 });
             }
             // Adjacent periods form one outage. A new phase starts when the reason changes.
-            for phases in history.unwritable.chunk_by(|one, next| one.1 == next.0) {
-                for &(from, _, reason) in phases.iter().filter(|it| it.1 - it.0 >= OUTAGE_MIN_NS) {
+            for phases in history.joined_outages() {
+                let long = phases
+                    .iter()
+                    .filter(|it| it.until_ns - it.from_ns >= OUTAGE_MIN_NS);
+                for &Outage {
+                    from_ns, reason, ..
+                } in long
+                {
                     let acks = if blocks_only_acks_all(reason) {
                         " with acks=all"
                     } else {
                         ""
                     };
                     self.add(
-                        at(from),
+                        at(from_ns),
                         Background,
                         format!("producers cannot write{acks}: {}", describe_outage(reason)),
                     )
                     .tone(Tone::Bad)
-                    .because(move || causes.of_outage(from, partition, reason));
+                    .because(move || causes.of_outage(from_ns, partition, reason));
                 }
-                let (began, ended) = (phases[0].0, phases[phases.len() - 1].1);
+                let began = phases[0].from_ns;
+                let ended = phases[phases.len() - 1].until_ns;
                 if ended - began >= OUTAGE_MIN_NS && ended < self.run.summary.duration_ns {
                     let (text, tone) = match causes.stale_leader(ended, partition) {
                         Some(_) => (
@@ -719,9 +730,10 @@ impl<'a> Narrator<'a> {
             let records = counted(loss.records, "acknowledged record");
             let name = &self.run.log.layout.partitions[partition];
             let outcome = match (causes.stale_leader(ns, partition), loss.leader) {
-                (Some((_, until, broker)), _) => format!(
-                    "will be lost, including any that broker {broker} acknowledges until {}",
-                    time(ms(until))
+                (Some(stale), _) => format!(
+                    "will be lost, including any that broker {} acknowledges until {}",
+                    stale.broker,
+                    time(ms(stale.until_ns))
                 ),
                 (_, Some(leader)) => format!("lost: broker {leader} leads without them"),
                 _ => "lost".to_owned(),

@@ -13,8 +13,14 @@ pub struct Downsampler<T, const SCORES: usize> {
     bucket_length: u64,
     /// The number of input points so far.
     seen: u64,
-    /// The kept points in order, with their numbers and scores.
-    points: Vec<(u64, T, [Option<f64>; SCORES])>,
+    /// In order.
+    points: Vec<Kept<T, SCORES>>,
+}
+
+struct Kept<T, const SCORES: usize> {
+    number: u64,
+    point: T,
+    scores: [Option<f64>; SCORES],
 }
 
 impl<T, const SCORES: usize> Downsampler<T, SCORES> {
@@ -39,14 +45,18 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
             self.prune(0);
         }
         let first = number - number % self.bucket_length;
-        let start = self.points.partition_point(|it| it.0 < first);
+        let start = self.points.partition_point(|it| it.number < first);
         let is_highest = |score: usize| {
             self.points[start..]
                 .iter()
-                .all(|it| scores[score] > it.2[score])
+                .all(|it| scores[score] > it.scores[score])
         };
         if number == first || (0..SCORES).any(is_highest) {
-            self.points.push((number, point(), scores));
+            self.points.push(Kept {
+                number,
+                point: point(),
+                scores,
+            });
             self.prune(start);
         }
     }
@@ -54,22 +64,26 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
     /// Drops the points that their bucket no longer keeps, from the bucket at index `start` of `points` on.
     fn prune(&mut self, start: usize) {
         let (length, mut kept) = (self.bucket_length, BTreeSet::new());
-        for bucket in self.points[start..].chunk_by(|a, b| a.0 / length == b.0 / length) {
+        for bucket in self.points[start..].chunk_by(|a, b| a.number / length == b.number / length) {
             let highest = (0..SCORES).filter_map(|score| {
-                bucket
-                    .iter()
-                    .reduce(|a, b| if b.2[score] > a.2[score] { b } else { a })
+                bucket.iter().reduce(|a, b| {
+                    if b.scores[score] > a.scores[score] {
+                        b
+                    } else {
+                        a
+                    }
+                })
             });
-            kept.extend(highest.chain(bucket.first()).map(|it| it.0));
+            kept.extend(highest.chain(bucket.first()).map(|it| it.number));
         }
         self.points
-            .extract_if(start.., |it| !kept.contains(&it.0))
+            .extract_if(start.., |it| !kept.contains(&it.number))
             .for_each(drop);
     }
 
     /// Returns the kept points in order.
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &T> + Clone {
-        self.points.iter().map(|it| &it.1)
+        self.points.iter().map(|it| &it.point)
     }
 
     /// Returns the first point of each bucket. Series of equal length and capacity return the same positions.
@@ -77,8 +91,8 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
         let firsts = self
             .points
             .iter()
-            .filter(|it| it.0.is_multiple_of(self.bucket_length));
-        firsts.map(|it| &it.1)
+            .filter(|it| it.number.is_multiple_of(self.bucket_length));
+        firsts.map(|it| &it.point)
     }
 
     /// Returns the length of the series before downsampling.

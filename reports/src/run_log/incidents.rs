@@ -8,6 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use isrlab_sim::cluster::BrokerChangeKind::{
+    Fenced, Paused, Resumed, ShuttingDown, Stopped, Unfenced,
+};
 use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
 use isrlab_sim::cluster::{
     BrokerChange, BrokerChangeKind, Change, ClusterSpec, Resource, RunSummary,
@@ -33,8 +36,13 @@ const BUFFER_FULL: &str = "buffer.memory full";
 /// The start of a reason that ends with the name of a fault.
 pub(crate) const DURING_FAULT: &str = "during fault ";
 
-/// Time in nanoseconds, broker id, and the name of a [`BrokerChangeKind`].
-pub(crate) type BrokerEvent = (u64, i32, &'static str);
+/// A [`BrokerChange`] with its time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BrokerEvent {
+    pub at_ns: u64,
+    pub broker: i32,
+    pub kind: BrokerChangeKind,
+}
 
 /// Episodes that follow each other closely.
 #[derive(Default)]
@@ -117,18 +125,19 @@ impl Impact {
 impl RunLog {
     /// Returns the events of each broker, from its first failure on.
     pub(crate) fn broker_events(&self) -> Vec<BrokerEvent> {
-        use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
         let (mut failed, mut events) = (BTreeSet::new(), Vec::new());
         for (at, change) in &self.changes {
             if let &Change::Broker(BrokerChange { broker, kind }) = change {
-                failed.extend(
-                    matches!(kind, Fenced | Paused | ShuttingDown | Stopped).then_some(broker),
-                );
-                events.extend(failed.contains(&broker).then_some((
-                    at.as_nanos(),
-                    broker,
-                    kind.name(),
-                )));
+                if matches!(kind, Fenced | Paused | ShuttingDown | Stopped) {
+                    failed.insert(broker);
+                }
+                if failed.contains(&broker) {
+                    events.push(BrokerEvent {
+                        at_ns: at.as_nanos(),
+                        broker,
+                        kind,
+                    });
+                }
             }
         }
         events
@@ -136,10 +145,8 @@ impl RunLog {
 
     /// Returns the produce errors, waits, losses and duplicates of each partition.
     fn impacts(&self, summary: &RunSummary) -> Vec<Vec<Impact>> {
-        let (findings, mut impacts) = (
-            &summary.history,
-            vec![Vec::new(); self.layout.partitions.len()],
-        );
+        let findings = &summary.history;
+        let mut impacts = vec![Vec::new(); self.layout.partitions.len()];
         for burst in &self.bursts {
             impacts[burst.partition].extend(burst.error.map(|error| Impact {
                 errors: [(error, burst.count)].into(),
@@ -216,7 +223,8 @@ impl RunLog {
                 targets[fault].extend(broker);
             }
         }
-        let (mut episodes, oversized) = (Vec::new(), oversized_topics(spec, summary));
+        let mut episodes = Vec::new();
+        let oversized = oversized_topics(spec, summary);
         for (index, own, history, name) in izip!(0.., by_partition, partitions, names) {
             for mut episode in own {
                 let restart = mirror_fault(&episode.impact, index, spec, faults);
@@ -306,19 +314,23 @@ fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
         .iter()
         .enumerate()
         .flat_map(|(index, incident)| incident.events.iter().map(move |&event| (event, index)));
-    let (listed, mut followed) = (BTreeMap::from_iter(listed), BTreeMap::new());
-    for &event @ (_, broker, change) in all {
+    let listed = BTreeMap::from_iter(listed);
+    let mut followed = BTreeMap::new();
+    for &event @ BrokerEvent { broker, kind, .. } in all {
         if let Some(&index) = listed.get(&event) {
             followed.insert(broker, index);
         } else if let Some(&index) = followed.get(&broker) {
             let events = &mut incidents[index].events;
-            if !events.iter().any(|it| (it.1, it.2) == (broker, change)) {
+            if !events
+                .iter()
+                .any(|it| (it.broker, it.kind) == (broker, kind))
+            {
                 events.push(event);
-            } else if matches!(change, "stopped" | "paused") {
+            } else if matches!(kind, Stopped | Paused) {
                 followed.remove(&broker);
             }
         }
-        if change == "unfenced" {
+        if kind == Unfenced {
             followed.remove(&broker);
         }
     }
@@ -341,18 +353,19 @@ fn can_affect(fault: &FaultSpec, targets: &BTreeSet<i32>, replicas: &[i32]) -> b
 fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Vec<BrokerEvent> {
     let begin = time.start.saturating_sub(LOOKBACK_NS).max(previous_end_ns);
     let mut events: Vec<BrokerEvent> = Vec::new();
-    for &(at, broker, change) in all
+    for &event in all
         .iter()
-        .filter(|(at, ..)| (begin..=time.end).contains(at))
+        .filter(|it| (begin..=time.end).contains(&it.at_ns))
     {
+        let BrokerEvent { broker, kind, .. } = event;
         // A broker that recovered before the incident is not involved.
-        if at < time.start && matches!(change, "unfenced" | "resumed") {
-            events.retain(|other| other.1 != broker);
+        if event.at_ns < time.start && matches!(kind, Unfenced | Resumed) {
+            events.retain(|other| other.broker != broker);
         } else if !events
             .iter()
-            .any(|other| (other.1, other.2) == (broker, change))
+            .any(|other| (other.broker, other.kind) == (broker, kind))
         {
-            events.push((at, broker, change));
+            events.push(event);
         }
     }
     events
@@ -360,19 +373,19 @@ fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Ve
 
 /// Merges the impacts on one partition with its outages and elections.
 fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>) -> Vec<Episode> {
-    for outage in history.unwritable.chunk_by(|one, next| one.1 == next.0) {
-        let time = outage[0].0..outage[outage.len() - 1].1;
+    for outage in history.joined_outages() {
+        let time = outage[0].from_ns..outage[outage.len() - 1].until_ns;
         let unavailable_ns = time.end - time.start;
         // Ignore reasons that lasted less than 1 % of the outage, such as a new leader learning of its election.
         let significant = outage
             .iter()
-            .filter(|(from, to, _)| (to - from) * 100 >= unavailable_ns);
+            .filter(|it| (it.until_ns - it.from_ns) * 100 >= unavailable_ns);
         let mut impact = Impact {
             time,
             unavailable_ns,
             ..Impact::default()
         };
-        significant.for_each(|(.., reason)| impact.add_reason(&reason.to_string()));
+        significant.for_each(|it| impact.add_reason(&it.reason.to_string()));
         impacts.push(impact);
     }
     impacts.extend(history.leaders[1..].iter().map(|&(at, _)| Impact {
@@ -438,19 +451,31 @@ fn explain<'a>(
             let time = it.first_full.zip(it.last_full);
             has_long_wait && time.is_some_and(|it| overlaps(&(it.0.as_nanos(), it.1.as_nanos())))
         });
+        // All partitions of a producer share its `buffer.memory`.
+        let is_blocked = impact.reasons.iter().any(|it| it == BUFFER_FULL);
         let full = full
+            .map(|it| (can_delay(&it.resource, &episode.leaders), it))
+            .filter(|&(is_direct, _)| is_direct || is_blocked)
             .rev()
-            .max_by_key(|it| it.full_ns)
-            .map(|it| match &it.resource {
-                disk @ Resource::Disk(_) => format!("while {disk} was saturated"),
-                other => format!("while {other} was full"),
+            .max_by_key(|&(is_direct, it)| (is_direct, it.full_ns))
+            .map(|(_, it)| {
+                let is_brief = it.full_ns < (impact.time.end - impact.time.start) / 4;
+                let when = if is_brief {
+                    "only partly while"
+                } else {
+                    "while"
+                };
+                match &it.resource {
+                    disk @ Resource::Disk(_) => format!("{when} {disk} was saturated"),
+                    other => format!("{when} {other} was full"),
+                }
             });
         // A blocked follower fills its connection with the same bytes again and again.
         let full = (has_long_wait && is_oversized)
             .then(|| "a record exceeds replica.fetch.max.bytes".to_owned())
             .or(full);
         // A fault elsewhere can fill a resource or a buffer that partitions share.
-        let is_shared = full.is_some() || impact.reasons.iter().any(|it| it == BUFFER_FULL);
+        let is_shared = full.is_some() || is_blocked;
         let faults = faults
             .filter(|(_, periods, is_direct)| {
                 (*is_direct || is_shared) && periods.iter().any(overlaps)
@@ -473,13 +498,25 @@ fn explain<'a>(
             impact.reasons.clear();
         }
         impact.reasons.splice(0..0, full.into_iter().chain(faults));
-        impact.reasons.extend(
-            (has_long_wait && !has_slow_connect && impact.reasons.is_empty())
-                .then(|| likely_reason(summary, replicas)),
-        );
+        if has_long_wait && !has_slow_connect && impact.reasons.is_empty() {
+            impact.reasons.push(likely_reason(summary, replicas));
+        }
     }
     if has_slow_connect {
         impact.add_reason("producer waited for a connection (socket.connection.setup.timeout.ms)");
+    }
+}
+
+/// A socket buffer delays only the writes that it carries to a leader, or from there to a follower.
+fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
+    let Resource::SocketBuffer { from, to, .. } = resource else {
+        return true;
+    };
+    match (from, to) {
+        (Node::Client(_), Node::Broker(id)) | (Node::Broker(id), Node::Broker(_)) => {
+            leaders.contains(&Some(*id))
+        }
+        _ => false,
     }
 }
 

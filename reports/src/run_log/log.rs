@@ -180,7 +180,8 @@ impl RunLog {
             .get(&(partition, error))
             .map(|&index| &mut self.bursts[index]);
         if let Some(burst) = latest.filter(|burst| at - burst.until <= BURST_GAP) {
-            (burst.until, burst.count) = (at, burst.count + 1);
+            burst.until = at;
+            burst.count += 1;
         } else if self.has_room(at, self.bursts.len()) {
             self.latest_bursts
                 .insert((partition, error), self.bursts.len());
@@ -220,7 +221,8 @@ impl RunLog {
     }
 
     fn add_sample(&mut self, at: SimTime, sample: &Sample<'_>) {
-        let (partition, replicas) = (sample.partition, sample.replicas);
+        let partition = sample.partition;
+        let replicas = sample.replicas;
         for (slot, replica) in replicas.iter().enumerate() {
             let is_in = (replica.is_assigned || replica.in_isr).then_some(replica.in_isr);
             let member = self.members[partition].get_mut(slot);

@@ -72,7 +72,8 @@ pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static 
 
 /// Returns the broker in each slot, and the history, of each partition. A history starts with the first logged state.
 pub(crate) fn partitions(logs: &Logs) -> (Vec<Vec<i32>>, Vec<PartitionHistory>) {
-    let (history, time) = (&logs.history, |ms| since_start(logs, ms).unwrap_or(0));
+    let history = &logs.history;
+    let time = |ms| since_start(logs, ms).unwrap_or(0);
     let applied = history.changes.iter().filter(|it| it.status.is_applied());
     let applied = applied.into_group_map_by(|it| it.partition);
     let elections = history.elections.iter().counts_by(|it| it.partition);

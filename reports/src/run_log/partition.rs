@@ -15,10 +15,10 @@ pub struct PartitionHistory {
     pub(crate) unclean_elections: Vec<u64>,
     /// By slot: whether the replica is in the ISR from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
-    /// Start, end and reason.
-    pub unwritable: Vec<(u64, u64, Unavailability)>,
-    /// The periods in which a replaced leader still acted as leader: start, end and broker.
-    pub stale_leaders: Vec<(u64, u64, i32)>,
+    /// In order of time. A new one starts whenever the reason changes.
+    pub outages: Vec<Outage>,
+    /// Only those that lasted at least 100 ms.
+    pub stale_leaders: Vec<StaleLeader>,
     /// The number of replicas removed from the ISR. `expands` counts those added.
     pub(crate) shrinks: u64,
     pub(crate) expands: u64,
@@ -28,10 +28,38 @@ pub struct PartitionHistory {
     pub(super) acting: Vec<(i32, Option<u64>)>,
 }
 
+/// A period in which producers could not write to a partition.
+#[derive(Clone, Copy, Debug)]
+pub struct Outage {
+    /// The start, in virtual time.
+    pub from_ns: u64,
+    /// The end, which is not part of it.
+    pub until_ns: u64,
+    /// It is the same for the whole period.
+    pub reason: Unavailability,
+}
+
+/// A period in which a replaced leader still acted as the leader.
+#[derive(Clone, Copy, Debug)]
+pub struct StaleLeader {
+    /// The start, in virtual time.
+    pub from_ns: u64,
+    /// The end, which is not part of it.
+    pub until_ns: u64,
+    /// The id of the replaced leader.
+    pub broker: i32,
+}
+
 impl PartitionHistory {
     /// Returns the number of ISR and leader changes.
     pub fn changes(&self) -> u64 {
         self.shrinks + self.expands + self.elections
+    }
+
+    /// Groups the outages that follow each other without a gap.
+    pub(crate) fn joined_outages(&self) -> impl Iterator<Item = &[Outage]> {
+        self.outages
+            .chunk_by(|one, next| one.until_ns == next.from_ns)
     }
 
     /// Counts a replica that joined or left the ISR.
@@ -51,7 +79,11 @@ impl PartitionHistory {
             if still_leads(*broker) && Some(*broker) != elected {
                 since.get_or_insert(at);
             } else if let Some(from) = since.take().filter(|from| at >= from + STALE_NS) {
-                self.stale_leaders.push((from, at, *broker));
+                self.stale_leaders.push(StaleLeader {
+                    from_ns: from,
+                    until_ns: at,
+                    broker: *broker,
+                });
             }
             still_leads(*broker)
         });
@@ -102,15 +134,17 @@ impl RunLog {
                 Change::Election(change) => {
                     let history = &mut all[change.partition];
                     history.leaders.push((at, change.to));
-                    history
-                        .unclean_elections
-                        .extend(change.unclean.then_some(at));
+                    if change.unclean {
+                        history.unclean_elections.push(at);
+                    }
                     history.update_acting(at, |_| true);
                     // A leader from outside the ISR joins it without an expand.
                     for (isr, &broker) in
                         history.isr.iter_mut().zip(&names[change.partition].brokers)
                     {
-                        isr.extend((change.to == Some(broker)).then_some((at, Some(true))));
+                        if change.to == Some(broker) {
+                            isr.push((at, Some(true)));
+                        }
                     }
                 }
                 Change::Role(role) => {
@@ -121,8 +155,11 @@ impl RunLog {
                     history.update_acting(at, |broker| role.leads || broker != role.broker);
                 }
                 Change::Unavailable(it) => {
-                    let period = (it.from.as_nanos(), it.until.as_nanos(), it.reason);
-                    all[it.partition].unwritable.push(period);
+                    all[it.partition].outages.push(Outage {
+                        from_ns: it.from.as_nanos(),
+                        until_ns: it.until.as_nanos(),
+                        reason: it.reason,
+                    });
                 }
                 _ => {}
             }

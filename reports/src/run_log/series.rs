@@ -25,8 +25,10 @@ pub struct Series {
     pub(crate) timestamps: BTreeMap<usize, TimestampSeries>,
     /// In the order in which each sampling time reports the resources.
     resources: Vec<UtilisationSeries>,
-    /// The time of the latest sample of a resource, and its index.
-    latest: (u64, usize),
+    /// The time of the latest sample of a resource.
+    latest_ns: u64,
+    /// The index of that resource.
+    latest_index: usize,
     /// Utilisation is averaged over this time, rounded up to seconds.
     pub(super) interval_ns: u64,
     /// The number of points that a series keeps.
@@ -165,12 +167,13 @@ impl Series {
 
     /// A sample covers the time before `end_ns`, which must not be 0.
     pub(super) fn add_utilisation(&mut self, end_ns: u64, sample: &Utilisation<'_>) {
-        let index = if self.latest.0 == end_ns {
-            self.latest.1 + 1
+        let index = if self.latest_ns == end_ns {
+            self.latest_index + 1
         } else {
             0
         };
-        self.latest = (end_ns, index);
+        self.latest_ns = end_ns;
+        self.latest_index = index;
         if index == self.resources.len() {
             self.resources.push(UtilisationSeries {
                 resource: sample.resource.clone(),

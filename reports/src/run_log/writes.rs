@@ -73,7 +73,8 @@ impl WriteFilter {
         batch: Option<Batch>,
     ) -> Option<(u32, Write)> {
         let Replica { partition, broker } = replica;
-        let (state, append) = (self.state(partition)?, Append { at, broker, span });
+        let state = self.state(partition)?;
+        let append = Append { at, broker, span };
         if let Some(batch) = batch {
             let pending = state.pending.entry(batch.stream.producer).or_default();
             if pending.len() == PENDING_MAX {
@@ -138,7 +139,8 @@ impl WriteFilter {
                 return is_new.then_some((partition, Write::Stalled(cause)));
             }
             Event::Evidence(Evidence::StatusChanged { partition, status }) => {
-                let (state, is_stuck) = (self.state(partition)?, status.removes_added_replica);
+                let state = self.state(partition)?;
+                let is_stuck = status.removes_added_replica;
                 if !std::mem::replace(&mut state.removes_added_replica, is_stuck) && is_stuck {
                     let cause = Cause::Defect(Defect::StuckReassignment);
                     return Some((partition, Write::Stalled(cause)));

@@ -96,7 +96,9 @@ impl Story {
         let index = index_of(run, partition);
         ending += &other_partitions(run, index, violation);
         let mut paragraphs = Vec::from_iter(opening(run, index));
-        paragraphs.extend((omitted > 0).then(|| "(Some earlier steps are left out.)".to_owned()));
+        if omitted > 0 {
+            paragraphs.push("(Some earlier steps are left out.)".to_owned());
+        }
         paragraphs.extend(moments.iter().map(|moment| sentences_of(moment)));
         paragraphs.push(ending);
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
@@ -130,10 +132,8 @@ fn index_of(run: LoggedRun<'_>, partition: &str) -> usize {
 
 /// Returns the steps of a partition that lead to a failed check.
 pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Vec<Step> {
-    let (partition, end) = (
-        index_of(run, partition),
-        SimTime::from_nanos(run.summary.duration_ns),
-    );
+    let partition = index_of(run, partition);
+    let end = SimTime::from_nanos(run.summary.duration_ns);
     let last = match check
         .violation
         .as_ref()
@@ -195,7 +195,9 @@ fn other_partitions(run: LoggedRun<'_>, shown: usize, violation: Option<&Violati
 
 /// Returns the headline and the last paragraph.
 fn describe_violation(check: &Check, violation: &Violation) -> (String, String) {
-    let (property, cause, partition) = (&check.name, &check.cause, &violation.partition);
+    let property = &check.name;
+    let cause = &check.cause;
+    let partition = &violation.partition;
     if let Some(invariant) = &violation.invariant {
         return (
             format!("The invariant {property} is violated"),

@@ -45,9 +45,10 @@ pub fn write_shrunk(
         &shrunk.checks,
         shrunk.fails_without_faults,
     )?;
-    let mut file = match expects_violations {
-        true => shrunk.file_expecting_violations(),
-        false => shrunk.scenario.file().clone(),
+    let mut file = if expects_violations {
+        shrunk.file_expecting_violations()
+    } else {
+        shrunk.scenario.file().clone()
     };
     let page = format!(
         "# {}\n\n{}\n```mermaid\n{}```\n\n```toml\n{}```\n",

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use isrlab_kafka::logs::Logs;
-use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, open_member};
+use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
 use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord};
 use isrlab_sim::cluster::{Event, Interest, Observer};
@@ -45,7 +45,7 @@ impl CsvFile {
         table: &Table,
         has_seed: bool,
     ) -> Result<Self, RunError> {
-        let axes = (plan.kind == FolderKind::Sweep).then_some(plan.axes.as_slice());
+        let axes = (plan.kind == CommandKind::Sweep).then_some(plan.axes.as_slice());
         let mut file = CsvFile::create(folder.add(&format!("{}.csv", table.name))?)?;
         file.push(table.header(&identity_columns(axes, has_seed)))
             .map(|()| file)
@@ -180,8 +180,10 @@ pub struct RunTables<'a> {
 }
 
 impl<'a> RunTables<'a> {
+    /// Lists the tables in the manifest, and writes their headers. Only a replay has `files`.
+    ///
     /// # Errors
-    /// Like the other methods, it fails if a file cannot be written.
+    /// If a file cannot be written.
     pub fn create(
         folder: &mut Folder,
         plan: &'a Plan,
@@ -191,7 +193,7 @@ impl<'a> RunTables<'a> {
         let mut create =
             |table: &Table, has_seed| CsvFile::with_header(folder, plan, table, has_seed);
         let summary = create(&SummaryRow::table(&omitted), true)?;
-        let has_cells = plan.kind == FolderKind::Sweep || plan.seeds.count > 1;
+        let has_cells = plan.kind == CommandKind::Sweep || plan.seeds.count > 1;
         let cells = has_cells
             .then(|| create(&Table::of::<CellRow>(), false))
             .transpose()?;
@@ -219,6 +221,9 @@ impl<'a> RunTables<'a> {
     }
 
     /// Adds the next run of the plan.
+    ///
+    /// # Errors
+    /// If its rows cannot be read or written.
     pub fn add(&mut self, record: &RunRecord) -> Result<(), RunError> {
         let identity = identity_fields(self.plan, Some(record.cell), Some(record.seed));
         let row = SummaryRow::new(record, record.outcome(self.plan.strict), &self.omitted);
@@ -255,6 +260,9 @@ impl<'a> RunTables<'a> {
     }
 
     /// Writes the statistics of the last cell, and gives all files their names.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
     pub fn commit(mut self) -> Result<(), RunError> {
         self.start_cell(0)?;
         self.events

@@ -1,7 +1,7 @@
 //! The columns that depend on the plan.
 
 use isrlab_runner::Plan;
-use isrlab_runner::folder::FolderKind;
+use isrlab_runner::folder::CommandKind;
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric};
 
@@ -29,7 +29,7 @@ pub(crate) fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64
         of_cell(plan.profile(number).name()),
     ];
     fields.extend(seed.map(|seed| seed.to_string()));
-    if plan.kind == FolderKind::Sweep {
+    if plan.kind == CommandKind::Sweep {
         fields.insert(0, of_cell(&number.to_string()));
         fields.extend(
             plan.point(number)

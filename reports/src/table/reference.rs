@@ -1,6 +1,6 @@
 //! The reference of all columns in `docs/`, generated from the tables.
 
-use isrlab_runner::SHARES;
+use isrlab_runner::PROPORTIONS;
 use isrlab_scenarios::markdown::{code, table};
 
 use super::events::kinds;
@@ -47,7 +47,7 @@ pub fn csv_reference() -> String {
     }
     page += "\nA share is the fraction of runs in which something happened:\n\n";
     page.extend(
-        SHARES
+        PROPORTIONS
             .iter()
             .map(|share| format!("- `{}`: {}\n", share.name, share.doc)),
     );

@@ -57,6 +57,8 @@ struct OverviewRow {
     produce_wait_mean_ms: Option<Millis>,
     /// The longest wait of these records.
     produce_wait_max_ms: Option<Millis>,
+    /// How many of them still wait when the run ends. If any do, both waits are lower bounds.
+    records_pending: u64,
     /// Highest number of under-replicated partitions.
     under_replicated_partitions: u32,
     /// Highest number of partitions without a leader.
@@ -179,7 +181,7 @@ struct TimestampRow<'a> {
     /// The topic's timestamp rules, `message.timestamp.type` and limits.
     policy: &'a str,
     /// When the record was created, by a correct clock.
-    made_ms: i64,
+    created_ms: i64,
     /// The time on the leader's clock.
     broker_clock_ms: i64,
     /// The timestamp that the producer sent. Empty for none (−1).
@@ -388,7 +390,7 @@ fn write_timestamps(
             place,
             offset: stored.map(|it| it.base_offset + index as i64),
             policy,
-            made_ms: check.created[index].as_millis(),
+            created_ms: check.created[index].as_millis(),
             broker_clock_ms: check.broker_clock.as_millis(),
             sent_ms: if_set(record.timestamp),
             stored_ms: stored.and_then(|it| if_set(it.timestamp(record))),
@@ -417,6 +419,7 @@ pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), Ru
             records_read: it.read,
             produce_wait_mean_ms: it.wait_mean().map(|wait| Millis(wait.as_nanos())),
             produce_wait_max_ms: it.wait_mean().map(|_| Millis(it.wait_max.as_nanos())),
+            records_pending: it.pending,
             under_replicated_partitions: it.partitions.under_replicated,
             offline_partitions: it.partitions.offline,
             unavailable_partitions: it.partitions.unavailable,
@@ -430,7 +433,7 @@ pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), Ru
             brokers: incident
                 .events
                 .iter()
-                .map(|it| it.1)
+                .map(|it| it.broker)
                 .sorted()
                 .dedup()
                 .join(";"),

@@ -1,6 +1,6 @@
 //! The verdict, the tables and the figures of scenarios with limits.
 
-use isrlab_reports::document::Status;
+use isrlab_reports::document::Mark;
 use isrlab_runner::{ExitCode, Plan};
 use isrlab_scenarios::Scenario;
 
@@ -55,7 +55,7 @@ fn metric(report: &Report, name: &str) -> Option<f64> {
 fn a_move_that_fills_a_card_names_it_and_the_other_topic() {
     let report = replay(&[]);
     let document = &report.document;
-    assert_eq!(document.verdict.status, Status::Warning);
+    assert_eq!(document.verdict.mark, Mark::Warning);
     let parts = [
         "network of broker",
         "was full for 2",
@@ -259,4 +259,48 @@ fn the_verdict_counts_skipped_partitions() {
         small("fault = [{ name = 'f', kind = 'reassignment', at = '5s', remove = 1, add = 3 }]");
     let report = replay_text(&scenario.replace("[1, 2]", "[[1, 2], [1, 3], [2, 3]]"));
     assert_has(&report.document.text(), &["it skipped 1 partition with"]);
+}
+
+/// Broker 3 is 20 ms away from the other brokers and from a producer of 9 MB/s.
+fn far_rack(settings: &str, producer: &str) -> Report {
+    replay_text(&format!(
+        "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = 'kafka-3.9'\nracks = ['a', 'b', 'c']\n\
+         link.a = {{ racks = ['a', 'c'], latency = '20ms' }}\nlink.b = {{ racks = ['b', 'c'], latency = '20ms' }}\n\
+         topic = [{{ name = 't', partitions = 12, replication.factor = 3 }}]\n[settings]\n{settings}\n\
+         [[producer]]\nname = 'p'\nrate = '9MB/s'\nrecord.bytes = 5000\npartition = 'round-robin'\n\
+         client.rack = 'a'\nlinger.ms = 20\nbatch.size = 262144\n{producer}"
+    ))
+}
+
+#[test]
+fn the_buffers_of_followers_and_of_producers_are_both_named() {
+    let report = far_rack("replica.socket.receive.buffer.bytes = -1", "");
+    let parts = [
+        " socket.send.buffer.bytes",
+        " socket.receive.buffer.bytes",
+        "net.core.rmem_max",
+    ];
+    assert_has(&report.document.text(), &parts);
+}
+
+#[test]
+fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
+    let report = far_rack(
+        "replica.socket.receive.buffer.bytes = -1\nsocket.send.buffer.bytes = -1",
+        "client.library = 'librdkafka'\nsend.buffer.bytes = 50000",
+    );
+    let text = report.document.text();
+    assert_eq!(text.matches("while the socket").count(), 1, "{text}");
+    assert_has(&text, &["librdkafka's"]);
+}
+
+#[test]
+fn the_waits_of_pending_records_are_marked_as_lower_bounds() {
+    let report = far_rack("", "");
+    assert_has(&report.read("overview.svg"), &["lower bound"]);
+    let rows = report.rows("overview.csv");
+    let pending = rows
+        .iter()
+        .map(|row| row["records_pending"].parse::<f64>().unwrap());
+    assert_eq!(Some(pending.sum()), metric(&report, "records_pending"));
 }

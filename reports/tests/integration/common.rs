@@ -8,9 +8,9 @@ use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{EventFiles, RunTables, write_checks};
-use isrlab_runner::folder::{Folder, FolderKind, Manifest};
+use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{
-    Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Seeds,
+    Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
 };
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::cluster::{
@@ -68,7 +68,7 @@ pub(crate) fn library(name: &str) -> Plan {
 
 pub(crate) fn varied(plan: Plan, vary: &[&str]) -> Plan {
     Plan {
-        kind: FolderKind::Sweep,
+        kind: CommandKind::Sweep,
         axes: vary.iter().map(|axis| axis.parse().unwrap()).collect(),
         ..plan
     }
@@ -117,14 +117,12 @@ impl Report {
 }
 
 pub(crate) fn run(plan: &Plan) -> Report {
+    let sampling = match plan.kind {
+        CommandKind::Replay => Sampling::Always,
+        _ => Sampling::ForChecks,
+    };
     run_by(plan, &|cell, seed, observer| {
-        let run = isrlab_runner::run(
-            cell,
-            seed,
-            plan.kind == FolderKind::Replay,
-            observer,
-            &mut |_| true,
-        );
+        let run = isrlab_runner::run(cell, seed, sampling, observer, &mut |_| true);
         run.unwrap().unwrap()
     })
 }
@@ -148,7 +146,7 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let mut folder = Folder::claim(lab.path(), Manifest::of(plan), false).unwrap();
     let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
-    let events = (plan.kind == FolderKind::Replay).then_some(EventFiles { plan, parts: &path });
+    let events = (plan.kind == CommandKind::Replay).then_some(EventFiles { plan, parts: &path });
     let mut parts = Parts::open(plan, &path, control(&stop)).unwrap();
     let ran = parts.run(&|cell, seed, _| {
         let Some(events) = &events else {

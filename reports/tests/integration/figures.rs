@@ -190,7 +190,7 @@ fn the_timestamps_equal_their_table() {
     ] {
         let records = select(&table, &[("topic", "two-limits"), ("outcome", outcome)]);
         let expected = records.iter().map(|it| {
-            let [made, stamp] = ["made_ms", column].map(|column| number(it, column).unwrap());
+            let [made, stamp] = ["created_ms", column].map(|column| number(it, column).unwrap());
             (made - 1.6e12, stamp - made)
         });
         itertools::assert_equal(points(row, name), expected);

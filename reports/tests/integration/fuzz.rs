@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use isrlab_runner::folder::FolderKind;
+use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{Control, Parts, Plan, Seeds, Status, run_unobserved};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::properties::Property;
@@ -31,7 +31,7 @@ kinds = ["crash", "pause"]
 
 fn plan(text: &str, count: u64, threads: usize) -> Plan {
     Plan {
-        kind: FolderKind::Fuzz,
+        kind: CommandKind::Fuzz,
         seeds: Seeds { first: 5, count },
         threads,
         ..Plan::replay(Scenario::parse(text, "small.toml").unwrap(), "small.toml")

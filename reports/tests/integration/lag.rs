@@ -1,6 +1,6 @@
 //! The verdict and the tables of scenarios with mirrors and share groups.
 
-use isrlab_reports::document::{Document, Status};
+use isrlab_reports::document::{Document, Mark};
 use itertools::Itertools;
 
 use crate::common::{assert_has, library, plan_of, run, varied};
@@ -29,9 +29,9 @@ fn replay(until: &str, readers: &str) -> Document {
 }
 
 #[track_caller]
-fn assert_reads(document: &Document, status: Status, parts: &[&str]) {
+fn assert_reads(document: &Document, status: Mark, parts: &[&str]) {
     let text = document.text();
-    assert_eq!(document.verdict.status, status, "{text}");
+    assert_eq!(document.verdict.mark, status, "{text}");
     assert!(
         text.lines().all(|line| line.chars().count() <= 100),
         "{text}"
@@ -55,7 +55,7 @@ fn accuracy(document: &Document, rule: &str) -> [u64; 3] {
 fn a_healthy_mirror_is_green_although_some_rules_are_wrong() {
     let document = replay("1h", &format!("{MIRROR}'target.latency' = '100ms'"));
     let parts = ["mirror copy jobs-0", "keeps up", "proposals"];
-    assert_reads(&document, Status::Ok, &parts);
+    assert_reads(&document, Mark::Ok, &parts);
     let is_wrong = |rule| accuracy(&document, rule)[2] > 0;
     assert!(is_wrong("jira") && !is_wrong("jira-corrected") && !is_wrong("end-offsets"));
 }
@@ -98,14 +98,14 @@ fn a_silent_mirror_is_a_warning_and_its_rules_stay_in_the_table() {
         "mirror copy jobs-0 200 200 10 0 no progress since",
         "jira-corrected unknown 0 % 0 % 0 % 100 %",
     ];
-    assert_reads(&document, Status::Warning, &parts);
+    assert_reads(&document, Mark::Warning, &parts);
 }
 
 #[test]
 fn a_slow_group_falls_behind_and_its_old_reports_are_not_wrong() {
     let parts = ["backlog of 101", "crew jobs-0 101 101 5 5 never catches up"];
     let document = replay("1h", &format!("{GROUP}{SLOW}"));
-    assert_reads(&document, Status::Warning, &parts);
+    assert_reads(&document, Mark::Warning, &parts);
     assert_eq!(accuracy(&document, "kip-1226")[2], 0);
     assert_has(&document.text(), &["follows the rule kip-1226"]);
     assert!(!document.verdict.headline.contains("peaked"));
@@ -132,37 +132,33 @@ fn the_duplicates_of_a_mirror_name_its_fault() {
 fn a_shrinking_backlog_has_a_predicted_end() {
     let parts = ["backlog of 51", "51 76 -5 5 gone at about 30"];
     let document = replay("15s", &format!("{GROUP}{SLOW}"));
-    assert_reads(&document, Status::Warning, &parts);
+    assert_reads(&document, Mark::Warning, &parts);
 }
 
 #[test]
 fn a_finished_job_is_green_and_shows_its_start_offset_and_lag() {
     let parts = ["crew jobs-0 0", "5 gone at 10.1 s 49 0"];
-    assert_reads(&replay("5s", &format!("{GROUP}{SLOW}")), Status::Ok, &parts);
+    assert_reads(&replay("5s", &format!("{GROUP}{SLOW}")), Mark::Ok, &parts);
 }
 
 #[test]
 fn a_record_that_is_never_acknowledged_is_a_warning() {
     let parts = ["backlog of 1", "no progress since", " 15 s", " 99 1 "];
     let document = replay("15s", &format!("{GROUP}'forget.every' = 100"));
-    assert_reads(&document, Status::Warning, &parts);
+    assert_reads(&document, Mark::Warning, &parts);
 }
 
 #[test]
 fn an_empty_backlog_is_a_warning_if_records_were_skipped() {
     let skip = "'alter.at' = ['6s']\n'alter.to' = [50]";
     let document = replay("5s", &format!("{GROUP}{SLOW}\n{skip}"));
-    assert_reads(&document, Status::Warning, &["never processed"]);
+    assert_reads(&document, Mark::Warning, &["never processed"]);
 }
 
 #[test]
 fn a_lag_that_misses_a_failed_write_is_wrong() {
     let report = run(&library("share-lag-failed-writes"));
-    assert_reads(
-        &report.document,
-        Status::Warning,
-        &["reported lag was wrong"],
-    );
+    assert_reads(&report.document, Mark::Warning, &["reported lag was wrong"]);
 }
 
 #[test]
@@ -171,7 +167,7 @@ fn a_failed_task_is_a_warning_that_names_the_error() {
     let text = include_str!("../../../cli/tests/simulator/mirror-timestamps.toml");
     assert_reads(
         &replay_under(text, &["kafka-4.4"], 1),
-        Status::Warning,
+        Mark::Warning,
         &parts,
     );
 }
@@ -189,7 +185,7 @@ fn duplicated_and_skipped_records_are_warnings() {
         ),
     ] {
         let document = replay_under(text, &["kafka-4.4"], 1);
-        assert_reads(&document, Status::Warning, &[part]);
+        assert_reads(&document, Mark::Warning, &[part]);
         assert!(!document.verdict.headline.contains("written twice"));
     }
 }
@@ -200,7 +196,7 @@ fn trouble_in_the_cluster_precedes_the_backlog() {
     let parts = ["! Records waited for up to", "share group crew"];
     assert_reads(
         &replay("1h", &format!("{GROUP}{fault}")),
-        Status::Warning,
+        Mark::Warning,
         &parts,
     );
 }
@@ -209,10 +205,10 @@ fn trouble_in_the_cluster_precedes_the_backlog() {
 fn the_last_sample_is_at_the_end_of_the_run() {
     let slow = format!("{GROUP}{SLOW}");
     for (every, reader, status, processed) in [
-        ("12s", MIRROR, Status::Ok, "200"),
-        ("1m", GROUP, Status::Ok, "200"),
-        ("1m", &slow, Status::Warning, "99"),
-        ("9s", &slow, Status::Warning, "99"),
+        ("12s", MIRROR, Mark::Ok, "200"),
+        ("1m", GROUP, Mark::Ok, "200"),
+        ("1m", &slow, Mark::Warning, "99"),
+        ("9s", &slow, Mark::Warning, "99"),
     ] {
         let text = format!("'sample.every' = '{every}'\n{}", scenario("1h", reader));
         let report = run(&plan_of(&text, "t", &["kafka-4.4"], 1));
@@ -234,31 +230,31 @@ fn partitions_with_records_and_without_a_reader_are_named() {
     let parts = ["have no mirror", "omit 133 records in jobs-1, jobs-2"];
     assert_reads(
         &replay_under(&text, &["kafka-4.4"], 1),
-        Status::Warning,
+        Mark::Warning,
         &parts,
     );
     let text = text.replace("'round-robin'", "0");
-    assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Status::Ok, &[]);
+    assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Mark::Ok, &[]);
 }
 
 #[test]
 fn records_before_the_first_offset_of_a_new_group_are_not_a_warning() {
     let document = replay("1h", &format!("{GROUP}start = '10s'"));
-    assert_reads(&document, Status::Ok, &["keeps up"]);
+    assert_reads(&document, Mark::Ok, &["keeps up"]);
 }
 
 #[test]
 fn a_group_that_had_a_large_backlog_has_caught_up() {
     let group = format!("{GROUP}start = '10s'\n'share.auto.offset.reset' = 'earliest'");
     let parts = ["peaked at 100", "gone at"];
-    assert_reads(&replay("1h", &group), Status::Ok, &parts);
+    assert_reads(&replay("1h", &group), Mark::Ok, &parts);
 }
 
 #[test]
 fn the_error_of_the_released_lag_includes_stale_readings() {
     let document = replay("1h", &format!("{MIRROR}'offset.flush.interval.ms' = 10000"));
     assert!(accuracy(&document, "flushed")[1] > 90);
-    assert_reads(&document, Status::Ok, &[]);
+    assert_reads(&document, Mark::Ok, &[]);
 }
 
 fn with_clock(offset: &str) -> String {
@@ -268,9 +264,9 @@ fn with_clock(offset: &str) -> String {
 #[test]
 fn stored_timestamps_far_from_the_true_time_are_a_warning() {
     for (offset, status, part) in [
-        ("1h", Status::Ok, "1 h ahead"),
-        ("2h", Status::Warning, "ahead by up to 2 h"),
-        ("-30000d", Status::Warning, "years behind"),
+        ("1h", Mark::Ok, "1 h ahead"),
+        ("2h", Mark::Warning, "ahead by up to 2 h"),
+        ("-30000d", Mark::Warning, "years behind"),
     ] {
         let document = replay_under(&with_clock(offset), &["kafka-3.6"], 1);
         assert_reads(&document, status, &[part]);
@@ -289,7 +285,7 @@ fn a_sweep_leads_with_backlog_and_throughput() {
         "mirror.copy.target.latency=10ms,100ms",
     );
     let parts = ["(mirror_backlog_", "(mirror_throughput_per_s"];
-    assert_reads(&document, Status::Ok, &parts);
+    assert_reads(&document, Mark::Ok, &parts);
     let text = document.text();
     assert!(!text.contains("(isr_") && !text.contains("jira"), "{text}");
 }
@@ -335,7 +331,7 @@ fn a_sweep_is_not_green_if_a_reader_or_a_timestamp_has_a_problem() {
             "timestamps were behind",
         ),
     ] {
-        assert_reads(&sweep(&text, vary), Status::Warning, &[part, "in 1 cell"]);
+        assert_reads(&sweep(&text, vary), Mark::Warning, &[part, "in 1 cell"]);
     }
 }
 
@@ -349,7 +345,7 @@ fn the_worst_of_many_readers_leads_under_several_profiles_and_seeds() {
     );
     let document = replay_under(&text, &["kafka-4.3", "kafka-4.4"], 2);
     let parts = ["crew jobs-0 101", "never catches up", "20 of 22 rows"];
-    assert_reads(&document, Status::Warning, &parts);
+    assert_reads(&document, Mark::Warning, &parts);
 }
 
 #[test]
@@ -375,7 +371,7 @@ fn a_total_does_not_hide_one_stuck_partition() {
     let report = run(&plan_of(&text, "t", &["kafka-4.4"], 1));
     assert_reads(
         &report.document,
-        Status::Warning,
+        Mark::Warning,
         &[
             "copy total 10 11",
             "copy jobs-2 10 10",
@@ -406,7 +402,7 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     // Each partition gets 25 records. The flush at 8 s covers 20 of them.
     let text = four_partitions("10s", &format!("{MIRROR}offset.flush.interval.ms = '8s'\n"));
     let parts = ["never rose while nothing was produced to it: flushed, jira, jira-corrected"];
-    assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Status::Ok, &parts);
+    assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Mark::Ok, &parts);
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";
     let parts = [
         "duplicated records: 20",
@@ -414,7 +410,7 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     ];
     assert_reads(
         &replay_under(&text, &["kafka-4.4"], 1),
-        Status::Warning,
+        Mark::Warning,
         &parts,
     );
 }
@@ -426,10 +422,10 @@ fn a_mirror_starts_at_the_end_only_from_kafka_3_7() {
         &format!("{MIRROR}consumer.auto.offset.reset = 'latest'"),
     );
     let text = text.replace("partitions = 4", "partitions = 4\nsize = 4000");
-    assert_reads(&replay_under(&text, &["kafka-3.6"], 1), Status::Ok, &[]);
+    assert_reads(&replay_under(&text, &["kafka-3.6"], 1), Mark::Ok, &[]);
     assert_reads(
         &replay_under(&text, &["kafka-3.7"], 1),
-        Status::Warning,
+        Mark::Warning,
         &["skipped records: 40"],
     );
 }

@@ -54,6 +54,9 @@ impl AtomicFile {
     }
 
     /// Gives the file its name; an earlier file of that name is replaced.
+    ///
+    /// # Errors
+    /// If the file cannot be written or renamed.
     pub fn commit(mut self) -> Result<(), RunError> {
         let failed = |source| RunError::io("write", &self.path, source);
         self.file.flush().map_err(failed)?;
@@ -61,7 +64,10 @@ impl AtomicFile {
         renamed.map_err(|error| failed(error.error))
     }
 
-    /// Creates or replaces a whole file. It fails like [`create`](Self::create), or if writing fails.
+    /// Creates or replaces a whole file.
+    ///
+    /// # Errors
+    /// As for [`create`](Self::create) and [`commit`](Self::commit).
     pub fn write(path: &Path, content: &[u8]) -> Result<(), RunError> {
         let mut file = AtomicFile::create(path)?;
         file.write_all(content)

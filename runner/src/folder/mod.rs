@@ -1,6 +1,4 @@
-//! The folder of a replay, sweep or check: its lock, its manifest and its files.
-//!
-//! Functions that touch the disk fail with [`RunError::Io`].
+//! The output folder of a command: its lock, its manifest and its files.
 
 mod atomic_file;
 
@@ -25,10 +23,10 @@ const MADE_BY: &str = "isrlab";
 /// The prefix of temporary files.
 const TEMPORARY_PREFIX: &str = ".isrlab-";
 
-/// The command whose results a folder holds.
+/// A command that writes a folder of results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum FolderKind {
+pub enum CommandKind {
     /// One scenario under each profile and seed.
     Replay,
     /// A scenario with each combination of varied values.
@@ -43,10 +41,17 @@ pub enum FolderKind {
     Reproduce,
 }
 
-impl FolderKind {
+impl CommandKind {
     /// Returns the subcommand of `isrlab`.
     pub fn name(self) -> &'static str {
-        ["replay", "sweep", "fuzz", "check", "logs", "reproduce"][self as usize]
+        match self {
+            CommandKind::Replay => "replay",
+            CommandKind::Sweep => "sweep",
+            CommandKind::Fuzz => "fuzz",
+            CommandKind::Check => "check",
+            CommandKind::Logs => "logs",
+            CommandKind::Reproduce => "reproduce",
+        }
     }
 }
 
@@ -56,7 +61,7 @@ pub struct Manifest {
     made_by: String,
     version: String,
     /// [`Folder::claim`] replaces results of another kind only with `force`.
-    pub kind: FolderKind,
+    pub kind: CommandKind,
     /// The scenario or the model.
     name: String,
     /// The command that gives the same results.
@@ -71,7 +76,7 @@ pub struct Manifest {
 
 impl Manifest {
     /// Creates the manifest of an unfinished command without a plan. `name` is its scenario or model.
-    pub fn new(kind: FolderKind, name: &str, command: String) -> Self {
+    pub fn new(kind: CommandKind, name: &str, command: String) -> Self {
         Manifest {
             made_by: MADE_BY.to_owned(),
             version: VERSION.to_owned(),
@@ -93,6 +98,9 @@ impl Manifest {
     }
 
     /// Returns `None` unless the folder has a manifest by isrlab.
+    ///
+    /// # Errors
+    /// If the manifest cannot be read, is too large, or is not a regular file.
     pub fn find(folder: &Path) -> Result<Option<Self>, RunError> {
         let manifest = read_member(&folder.join(MANIFEST))?
             .and_then(|bytes| serde_json::from_slice::<Manifest>(&bytes).ok());
@@ -164,7 +172,7 @@ impl Folder {
                     "results"
                 };
                 let advice = match new.kind {
-                    FolderKind::Check => "remove them",
+                    CommandKind::Check => "remove them",
                     _ => "replace them with --force",
                 };
                 return refuse(&format!(
@@ -200,6 +208,9 @@ impl Folder {
     }
 
     /// Creates the subfolder for [`Parts`](crate::Parts), and returns its path.
+    ///
+    /// # Errors
+    /// If it cannot be created.
     pub fn parts(&self) -> Result<PathBuf, RunError> {
         let path = self.file(PARTS);
         fs::create_dir_all(&path)
@@ -216,6 +227,9 @@ impl Folder {
     }
 
     /// Lists a file in the manifest, and returns its path.
+    ///
+    /// # Errors
+    /// If the manifest cannot be written.
     pub fn add(&mut self, name: &str) -> Result<PathBuf, RunError> {
         self.manifest.files.retain(|other| other != name);
         self.manifest.files.push(name.to_owned());
@@ -223,11 +237,17 @@ impl Folder {
     }
 
     /// Lists a file, and writes it atomically.
+    ///
+    /// # Errors
+    /// If the file or the manifest cannot be written.
     pub fn write(&mut self, name: &str, content: &[u8]) -> Result<(), RunError> {
         AtomicFile::write(&self.add(name)?, content)
     }
 
     /// Marks the command as finished, so that repeating it starts from the beginning.
+    ///
+    /// # Errors
+    /// If the manifest cannot be written, or the parts cannot be removed.
     pub fn finish(&mut self, code: ExitCode) -> Result<(), RunError> {
         self.manifest.exit_code = Some(code as u8);
         self.write_manifest()?;
@@ -315,7 +335,7 @@ mod tests {
     fn claim(path: &Path) -> Result<Folder, RunError> {
         Folder::claim(
             path,
-            Manifest::new(FolderKind::Logs, "", String::new()),
+            Manifest::new(CommandKind::Logs, "", String::new()),
             false,
         )
     }

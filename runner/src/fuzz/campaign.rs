@@ -20,8 +20,8 @@ use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
 use crate::{
-    Cell, Check, CheckKind, CheckTotal, Control, Finding, Outcome, Plan, RunError, Status,
-    parallel, run,
+    Cell, Check, CheckKind, CheckTotal, Control, Finding, Outcome, Plan, RunError, Sampling,
+    Status, parallel, run,
 };
 
 /// The number of seeds between two updates of the corpus.
@@ -245,7 +245,8 @@ impl Campaign {
             let wants_thin = !index.is_multiple_of(AS_WRITTEN_ONE_IN);
             Ok(attempt(self, index, wants_thin))
         })?;
-        let (mut runs, mut repeats) = (runs.into_iter(), BTreeMap::new());
+        let mut runs = runs.into_iter();
+        let mut repeats = BTreeMap::new();
         while let Some(mut run) = runs.next() {
             let needs_repeat = self.needs_repeat(&run);
             if needs_repeat && !repeats.contains_key(&self.runs) {
@@ -372,8 +373,9 @@ impl Campaign {
         for check in run.checks {
             CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
         }
-        self.discoveries
-            .extend((!run.visits.is_empty()).then_some((self.runs, run.visits)));
+        if !run.visits.is_empty() {
+            self.discoveries.push((self.runs, run.visits));
+        }
         self.runs += 1;
     }
 
@@ -406,9 +408,13 @@ impl Campaign {
     ) -> Result<Option<Simulated>, RunError> {
         let scenario = &cell.scenario;
         let mut coverage = Coverage::default();
-        let run = run(cell, scenario.seed(), false, &mut coverage, &mut |_| {
-            !control.is_stopped()
-        })?;
+        let run = run(
+            cell,
+            scenario.seed(),
+            Sampling::ForChecks,
+            &mut coverage,
+            &mut |_| !control.is_stopped(),
+        )?;
         Ok(run.map(|run| {
             let mut checks = Vec::new();
             for check in run
@@ -440,7 +446,8 @@ fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> 
                 .faults
                 .iter()
                 .find(|fault| fault.name == check.name)?;
-            (check.kind, check.name) = (CheckKind::Probe, fault.kind.name());
+            check.kind = CheckKind::Probe;
+            check.name = fault.kind.name();
         }
         CheckKind::Expectation => {
             let written = plan
@@ -467,7 +474,7 @@ mod tests {
     use isrlab_sim::properties::Property;
 
     use super::*;
-    use crate::folder::FolderKind;
+    use crate::folder::CommandKind;
     use crate::{Results, Seeds};
 
     const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
@@ -481,7 +488,7 @@ fuzz.kinds = ['crash', 'pause']";
 
     fn search_in(text: &str, simulate: Simulate) -> Results {
         let plan = Plan {
-            kind: FolderKind::Fuzz,
+            kind: CommandKind::Fuzz,
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
             strict: true,

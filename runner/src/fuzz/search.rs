@@ -34,11 +34,9 @@ pub(crate) fn results(
     for campaign in campaigns {
         let (number, campaign) = campaign?;
         let (cell, totals) = &mut cells[number];
-        (cell.cell, cell.runs, cell.runs_failed) = (
-            number,
-            cell.runs + campaign.runs as u64,
-            cell.runs_failed + campaign.runs_failed,
-        );
+        cell.cell = number;
+        cell.runs += campaign.runs as u64;
+        cell.runs_failed += campaign.runs_failed;
         states.extend(campaign.states().map(AbstractState));
         campaign
             .checks

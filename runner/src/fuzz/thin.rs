@@ -116,10 +116,15 @@ fn needs_all_partitions(expectation: &Expectation, spec: &ClusterSpec) -> Option
 /// Keeps the partitions that a client or fault names, and those that give a broker a new slot in their topic.
 fn drop_partitions(spec: &mut ClusterSpec, keeps_all: bool) -> Vec<usize> {
     let mut named = BTreeSet::new();
-    visit_named(spec, |topic, number| named.extend([(topic, *number)]));
-    let (mut numbers, mut indexes, mut original) = (BTreeMap::new(), Vec::new(), 0..);
+    visit_named(spec, |topic, number| {
+        named.insert((topic, *number));
+    });
+    let mut numbers = BTreeMap::new();
+    let mut indexes = Vec::new();
+    let mut original = 0..;
     for (index, topic) in spec.topics.iter_mut().enumerate() {
-        let (all, mut slots) = (std::mem::take(&mut topic.partitions), BTreeSet::new());
+        let all = std::mem::take(&mut topic.partitions);
+        let mut slots = BTreeSet::new();
         let records = topic.storage.records.div_ceil(all.len() as u64);
         for ((number, partition), original) in (0..).zip(all).zip(&mut original) {
             let (known, ids) = (slots.len(), &partition.replicas);

@@ -26,7 +26,8 @@ pub(crate) fn reduce_load(search: &mut Search<'_>) {
         lower.map(Rate::Events).chain(current).any(|rate| {
             search.attempt(Margin::Majority, |file| {
                 let producer = &mut file.producers[index];
-                (producer.rate, producer.arrivals) = (Some(rate), None);
+                producer.rate = Some(rate);
+                producer.arrivals = None;
             }) || search.attempt(Margin::Majority, |file| {
                 if let Some(arrivals) = &mut file.producers[index].arrivals {
                     arrivals.rate = arrivals.rate.and(Some(rate));
@@ -59,7 +60,8 @@ pub(crate) fn isolate_partition(search: &mut Search<'_>) {
         .chain(0..names.len())
         .take(CHOICES_MAX)
         .any(|index| {
-            let (name, replicas) = (&names[index], &partitions[index].replicas);
+            let name = &names[index];
+            let replicas = &partitions[index].replicas;
             search.attempt_with_any_seed(|file| {
                 keep_partition(file, &name.topic, name.number, replicas)
             })
@@ -70,7 +72,8 @@ fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: 
     let is_kept = |topic: &Option<String>| topic.as_ref().is_none_or(|topic| topic == name);
     file.topics.retain(|topic| topic.name == name);
     let topic = &mut file.topics[0];
-    (topic.partitions, topic.replication_factor) = (None, None);
+    topic.partitions = None;
+    topic.replication_factor = None;
     topic.replicas = vec![replicas.to_vec()];
     file.mirrors.clear();
     file.share_groups.retain(|group| is_kept(&group.topic));
@@ -119,7 +122,9 @@ pub(crate) fn renumber(search: &mut Search<'_>) {
     let replicas = (Layout::of(&spec).partitions.into_iter()).flat_map(|name| name.brokers);
     let mut order = Vec::new();
     for id in replicas.chain(spec.brokers.iter().map(|broker| broker.id)) {
-        order.extend((!order.contains(&id)).then_some(id));
+        if !order.contains(&id) {
+            order.push(id);
+        }
     }
     search
         .attempt_with_any_seed(|file| map_brokers(file, order.len(), &|id| number_in(&order, id)));

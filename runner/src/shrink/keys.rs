@@ -100,7 +100,8 @@ fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
 
 /// Lowers the numbers of partitions, replicas and clones that cannot be left out.
 pub(crate) fn reduce_counts(search: &mut Search<'_>) {
-    let (topics, producers) = (search.file().topics.len(), search.file().producers.len());
+    let topics = search.file().topics.len();
+    let producers = search.file().producers.len();
     let counts = [
         ("topic", topics, "partitions"),
         ("topic", topics, "replication.factor"),

@@ -2,7 +2,7 @@
 //!
 //! Each pass in `PASSES` proposes changes to the file. A `Search` keeps a change if the scenario
 //! still has the same [`Finding`], and repeats the passes until none succeeds. The result depends
-//! only on the input. See docs/guides/shrinking.md.
+//! only on the input. See docs/guides/fuzzing.md.
 
 mod cluster;
 mod faults;
@@ -200,9 +200,10 @@ fn prepare(
             && expectation.sentence() == finding.cause
             && expectation.applies_to(profile)
     });
-    let checks = match finding.property == EXPECTATION {
-        true => checks(scenario, profile)?,
-        false => Vec::new(),
+    let checks = if finding.property == EXPECTATION {
+        checks(scenario, profile)?
+    } else {
+        Vec::new()
     };
     let tables = applying.map(|expectation| {
         let table = file.expectations[expectation.index()].clone();
@@ -237,8 +238,11 @@ fn prepare(
     };
     file.compare_only(profile);
     file.retain_invariants(|name| name == finding.property);
-    (file.summary, file.about, file.expectations_scope) = (None, None, None);
-    (file.sweep, file.fuzz) = (None, None);
+    file.summary = None;
+    file.about = None;
+    file.expectations_scope = None;
+    file.sweep = None;
+    file.fuzz = None;
     scenario.with_file(file).map_err(RunError::refused)
 }
 

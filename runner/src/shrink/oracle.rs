@@ -12,7 +12,7 @@ use isrlab_sim::protocol::Profile;
 
 use super::{RUNS_MAX, Size};
 use crate::panic::{Panic, catch_panic};
-use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError};
+use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError, Sampling};
 
 pub(crate) struct Oracle<'a> {
     profile: &'a Profile,
@@ -213,10 +213,8 @@ pub(crate) fn measure(
     profile: &Profile,
 ) -> Result<(Vec<Check>, Size), RunError> {
     let (checks, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
-    let (file, spec) = (
-        scenario.file(),
-        scenario.cluster_spec(profile).map_err(RunError::refused)?,
-    );
+    let file = scenario.file();
+    let spec = scenario.cluster_spec(profile).map_err(RunError::refused)?;
     let size = Size {
         faults: file.faults.len(),
         brokers: spec.brokers.len(),
@@ -240,7 +238,15 @@ fn run(
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
     let cell = Cell::new(0, scenario.clone(), profile).map_err(RunError::refused)?;
     let mut keep_going = |_| !stop.load(Ordering::Relaxed);
-    let simulate = || crate::run(&cell, seed, false, &mut NoObserver, &mut keep_going);
+    let simulate = || {
+        crate::run(
+            &cell,
+            seed,
+            Sampling::ForChecks,
+            &mut NoObserver,
+            &mut keep_going,
+        )
+    };
     match catch_panic(simulate) {
         Ok(Ok(Some(run))) => Ok((run.record.checks, run.summary)),
         Ok(Ok(None)) => Err(RunError::Interrupted),

@@ -121,7 +121,8 @@ impl<'a> Search<'a> {
         let Some(score) = self.score_of(&candidate, margin) else {
             return false;
         };
-        (self.best, self.score) = (candidate, score);
+        self.best = candidate;
+        self.score = score;
         self.accepted += 1;
         true
     }

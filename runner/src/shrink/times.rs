@@ -22,7 +22,8 @@ pub(crate) fn add_slack(search: &mut Search<'_>) {
 
 /// Ends the run at the first round time after the last step at which it has failed.
 pub(crate) fn cut(search: &mut Search<'_>) {
-    let (unit, current) = (units(search.file())[0], search.best.duration());
+    let unit = units(search.file())[0];
+    let current = search.best.duration();
     let last = steps(search.file()).pop().unwrap_or_default();
     let counts = (1..8).chain((3..40).map(|power| 1 << power));
     counts
@@ -37,7 +38,8 @@ pub(crate) fn cut(search: &mut Search<'_>) {
 /// Ends each fault before as many other faults begin as possible, so that fewer faults overlap.
 pub(crate) fn end_earlier(search: &mut Search<'_>) {
     for index in 0..search.file().faults.len() {
-        let (faults, steps) = (search.file().faults.clone(), steps(search.file()));
+        let faults = search.file().faults.clone();
+        let steps = steps(search.file());
         let (at, end) = (faults[index].at.0, faults[index].end());
         let mut gaps = steps.windows(2).filter(|gap| {
             at <= gap[0] && Some(gap[1]) < end && faults.iter().any(|other| other.at.0 == gap[1])
@@ -146,9 +148,12 @@ pub(crate) fn widen(search: &mut Search<'_>) {
 
 /// Moves `step` to `target`, and all later times with it.
 fn shift(file: &mut ScenarioFile, step: SimDuration, target: SimDuration) {
-    let moved = |time| match time < step {
-        true => time,
-        false => target + (time - step),
+    let moved = |time| {
+        if time < step {
+            time
+        } else {
+            target + (time - step)
+        }
     };
     for fault in &mut file.faults {
         fault.map_times(moved);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_runner::OVERLOAD;
-use isrlab_sim::cluster::{Forecast, OperationSummary};
+use isrlab_sim::cluster::{Bottleneck, Forecast, LimitKind, OperationSummary};
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -21,17 +21,15 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let mut blocks = details.table(
         ["bottleneck", "was the limit for", "more like it", "setting"],
         |run| {
-            // A larger buffer does not help a follower that cannot fetch a record.
-            let is_blocked = blocked_followers(run).is_some();
-            let by_kind = grouped(
-                run.summary
-                    .bottlenecks()
-                    .into_iter()
-                    .filter(|it| !is_blocked || it.setting.as_deref() != Some(FOLLOWER_BUFFER))
-                    .map(|it| (it.kind, it)),
-            )
-            .into_iter();
-            let rows = by_kind.map(|(_, all)| {
+            // Followers, producers and consumers have different buffers, so each gets a row.
+            let groups = grouped(bottlenecks(run).map(|it| {
+                let buffers = it
+                    .setting
+                    .clone()
+                    .filter(|_| it.kind == LimitKind::SocketBuffer);
+                ((it.kind, buffers), it)
+            }));
+            let rows = groups.into_iter().map(|(_, all)| {
                 let more = if all.len() > 1 {
                     Cell::count(all.len() - 1)
                 } else {
@@ -60,10 +58,26 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
             .map(operation)
             .chain(blocked_followers(run))
             .chain(of_limits)
+            .chain(buffer_advice(run))
             .chain(warning(run))
             .collect()
     }));
     blocks
+}
+
+fn bottlenecks(run: &RunDetails) -> impl Iterator<Item = Bottleneck> {
+    // A larger buffer does not help a follower that cannot fetch a record.
+    let is_blocked = blocked_followers(run).is_some();
+    let all = run.summary.bottlenecks().into_iter();
+    all.filter(move |it| !is_blocked || !it.setting.iter().any(|it| it.contains(FOLLOWER_BUFFER)))
+}
+
+fn buffer_advice(run: &RunDetails) -> Option<String> {
+    let advice = "the smaller of a connection's two buffers is its limit. On Linux, also raise net.core.rmem_max \
+                  and net.core.wmem_max: they cap these settings, which is not simulated";
+    bottlenecks(run)
+        .any(|it| it.kind == LimitKind::SocketBuffer)
+        .then(|| advice.to_owned())
 }
 
 fn blocked_followers(run: &RunDetails) -> Option<String> {
@@ -74,7 +88,8 @@ fn blocked_followers(run: &RunDetails) -> Option<String> {
 }
 
 fn operation(operation: &OperationSummary) -> String {
-    let (name, steps) = (&operation.name, counted(operation.steps, operation.unit));
+    let name = &operation.name;
+    let steps = counted(operation.steps, operation.unit);
     let skipped = match operation.skipped {
         0 => String::new(),
         skipped => format!(
@@ -168,14 +183,17 @@ fn warning(run: &RunDetails) -> Option<String> {
         .sum();
     let [rate, backlog] = ["replicated_bytes_per_s_max", "catch_up_bytes_max"]
         .map(|name| run.record.value(name).unwrap_or(0.0));
-    let fact = match () {
-        () if run.spec.has_shared_limits() => return None,
-        () if rate > PLAUSIBLE_BYTES_PER_S => {
-            format!("a broker copied {} in one second", bytes(rate))
-        }
-        () if backlog > HARMLESS_BYTES => format!("replicas had {} to catch up", bytes(backlog)),
-        () if stored > HARMLESS_BYTES => format!("the topics store {}", bytes(stored)),
-        () => return None,
+    if run.spec.has_shared_limits() {
+        return None;
+    }
+    let fact = if rate > PLAUSIBLE_BYTES_PER_S {
+        format!("a broker copied {} in one second", bytes(rate))
+    } else if backlog > HARMLESS_BYTES {
+        format!("replicas had {} to catch up", bytes(backlog))
+    } else if stored > HARMLESS_BYTES {
+        format!("the topics store {}", bytes(stored))
+    } else {
+        return None;
     };
     Some(format!(
         "warning: {fact}. Disks and network cards have no limits here, so real replicas can take longer and \

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::folder::FolderKind::Reproduce;
+use isrlab_runner::folder::CommandKind::Reproduce;
 use isrlab_runner::{CheckKind, CheckTotal, Finding, NOT_OBSERVED, Outcome, Results, Status};
 use itertools::Itertools;
 
@@ -92,6 +92,7 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     let untested = groups(results, |total| {
         total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
     });
+    let untested_by_rules = untested_by_rules(results, &untested);
     let untested = untested
         .iter()
         .filter(|totals| totals.len() == results.cells.len())
@@ -114,7 +115,11 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
+        (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
         is_example.then(|| "Also try --profile kafka-4.4.".to_owned()),
+        results.model_violation().map(|(profile, violation)| {
+            format!("Under {profile}, the run repeats the model's, in which {violation}.")
+        }),
         (!results.is_complete() && results.plan.kind != Reproduce)
             .then(|| "The same command continues the runs, unless it writes no files.".to_owned()),
     ];
@@ -129,27 +134,42 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     ]
 }
 
+/// Returns a sentence for each of the user's rules, about the guarantees that only other profiles tested.
+fn untested_by_rules(results: &Results, untested: &[Vec<&CheckTotal>]) -> Vec<String> {
+    let profiles = results.plan.profiles.iter();
+    let rules = profiles.filter(|it| it.custom_rule().is_some());
+    let sentences = rules.filter_map(|profile| {
+        let name = profile.name();
+        let cells = results.cells.iter().filter(|it| it.profile == name).count();
+        let guarantees = untested
+            .iter()
+            .filter(|totals| totals.len() < results.cells.len())
+            .filter(|totals| totals.iter().filter(|it| it.profile == name).count() == cells)
+            .map(|totals| &totals[0].check.name)
+            .join(", ");
+        (!guarantees.is_empty()).then(|| format!("Not tested under {name}: {guarantees}."))
+    });
+    sentences.collect()
+}
+
 fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
-    let (
-        plan,
-        CheckTotal {
-            check,
-            outcome,
-            command,
-            ..
-        },
-    ) = (&results.plan, totals[0]);
+    let plan = &results.plan;
+    let CheckTotal {
+        check,
+        outcome,
+        command,
+        ..
+    } = totals[0];
     let mut text = capitalized(&clause(check));
     if !plan.axes.is_empty() && totals[0].cell.is_some() {
         text += &format!(" in {}", counted(totals.len(), "cell"));
     }
-    text.extend((!check.place.is_empty()).then(|| format!(" ({})", check.place)));
-    text.extend(
-        check
-            .violation
-            .is_some()
-            .then(|| format!(": {}", check.sentence())),
-    );
+    if !check.place.is_empty() {
+        text += &format!(" ({})", check.place);
+    }
+    if check.violation.is_some() {
+        text += &format!(": {}", check.sentence());
+    }
     let describe = |total: &CheckTotal| match (total.seed, evidence(&total.check)) {
         (Some(_), evidence) if plan.seeds.count > 1 && plan.kind == Reproduce => {
             let runs = format!("in {} of {} runs", total.runs, results.runs_finished);
@@ -199,7 +219,7 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
         .then(|| format!("checks.csv has {} more", count(quoted.len() - QUOTED_MAX)));
     let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation().to_owned());
     Item {
-        status: document::Status::from(*outcome),
+        mark: document::Mark::from(*outcome),
         text,
         details: lines
             .chain(more)

@@ -1,7 +1,5 @@
 //! Differences between the clients of compared profiles. They can explain a result that would
 //! otherwise be attributed to the brokers.
-//!
-//! A *profile* is the rule set of one Kafka version.
 
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::Partitioner;

@@ -166,12 +166,12 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
         let more =
             grid.results.plan.points() - table.table.row_count() * (table.table.columns.len() - 1);
         blocks.push(table.build());
-        blocks.extend((more > 0).then(|| {
-            Block::Note(format!(
+        if more > 0 {
+            blocks.push(Block::Note(format!(
                 "The CSV files have {}.",
                 counted(more, "more cell")
-            ))
-        }));
+            )));
+        }
     }
     blocks
 }
@@ -274,12 +274,10 @@ pub(crate) fn only_with(grid: &Grid<'_>, cells: &[&CellResult]) -> String {
             .filter(|(_, value)| is_used(value));
         let (ranks, values): (Vec<_>, Vec<_>) =
             used.map(|(rank, value)| (rank, &key.values[value])).unzip();
-        let (first, last, lowest, highest) = (
-            *ranks.first()?,
-            *ranks.last()?,
-            values.first()?,
-            values.last()?,
-        );
+        let first = *ranks.first()?;
+        let last = *ranks.last()?;
+        let lowest = values.first()?;
+        let highest = values.last()?;
         let is_range = key.numbers.is_some() && ranks.len() > 1 && last - first + 1 == ranks.len();
         let condition = match ranks.len() {
             all if all == key.values.len() => return None,

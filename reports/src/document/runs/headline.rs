@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use isrlab_runner::folder::FolderKind;
+use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{CellResult, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Results};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
@@ -56,10 +56,11 @@ const WHOLES: [(&str, &str); 2] = [
 ];
 
 pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
-    let (results, outcome) = (grid.results, grid.results.outcome());
+    let results = grid.results;
+    let outcome = grid.results.outcome();
     let (plan, mut harms) = (&results.plan, harms(results));
     let has_loss = harms.first().is_some_and(|(name, _)| *name == LOSS);
-    let is_real_pass = plan.kind == FolderKind::Reproduce && outcome <= Outcome::Skipped;
+    let is_real_pass = plan.kind == CommandKind::Reproduce && outcome <= Outcome::Skipped;
     let worst = worst_check(results, !harms.is_empty(), has_loss);
     let mut clauses = Vec::from_iter(worst.filter(|_| !is_real_pass));
     let mut remarks = Vec::new();
@@ -94,9 +95,10 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             clauses.extend(fact(results, &shown, clauses.is_empty()));
         }
         if is_real_pass {
-            let first = match results.checks.iter().any(|it| it.check.violation.is_some()) {
-                true => "the settings allow each violation",
-                false => "no tested guarantee is violated",
+            let first = if results.checks.iter().any(|it| it.check.violation.is_some()) {
+                "the settings allow each violation"
+            } else {
+                "no tested guarantee is violated"
             };
             clauses.insert(0, first.to_owned());
             if harms.is_empty() {
@@ -139,7 +141,7 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
         _ => human::capitalized(&clauses.join("; ")),
     };
     Verdict {
-        status: outcome.into(),
+        mark: outcome.into(),
         headline,
         remarks,
     }
@@ -287,7 +289,8 @@ fn fill(clause: &str, value: &str, is_maximum: bool) -> String {
 
 /// Returns the first of [`FACTS`] that applies. If there is no other clause, a metric of an expectation in which the profiles differ will do.
 fn fact(results: &Results, harms: &[&str], is_alone: bool) -> Option<String> {
-    let (cells, is_maximum) = (&results.cells, results.plan.seeds.count > 1);
+    let cells = &results.cells;
+    let is_maximum = results.plan.seeds.count > 1;
     let is_set = |metric| {
         cells
             .iter()

@@ -2,6 +2,7 @@
 //!
 //! An incident consists of *episodes*: uninterrupted periods of trouble in one partition.
 
+use isrlab_sim::cluster::BrokerChangeKind;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -42,9 +43,10 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
             .log
             .broker_events()
             .into_iter()
-            .filter(|(.., change)| *change == "halted");
-        clauses.extend(halted.map(|(at, broker, _)| {
-            let at = human::moment(ms(at));
+            .filter(|it| it.kind == BrokerChangeKind::Halted);
+        clauses.extend(halted.map(|it| {
+            let broker = it.broker;
+            let at = human::moment(ms(it.at_ns));
             format!("broker {broker} halted at {at} and stayed down (KAFKA-3410)")
         }));
         let errors =
@@ -80,11 +82,10 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
 /// Returns a line for each broker in each incident: `broker 1 stopped at 20.000 s, fenced at 29.512 s`.
 fn broker_events(incidents: &[Incident]) -> Vec<String> {
     let by_broker = incidents.iter().flat_map(|incident| {
-        grouped(incident.events.iter().map(|(at, broker, change)| {
-            (
-                *broker,
-                format!("{} at {}", change.replace('-', " "), human::moment(ms(*at))),
-            )
+        grouped(incident.events.iter().map(|it| {
+            let verb = it.kind.name().replace('-', " ");
+            let at = human::moment(ms(it.at_ns));
+            (it.broker, format!("{verb} at {at}"))
         }))
     });
     by_broker

@@ -132,7 +132,8 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         notes
     }));
     blocks.extend(details.notes(|run| {
-        let (unread, names) = (&run.summary.lag.unread, &run.log.layout.partitions);
+        let unread = &run.summary.lag.unread;
+        let names = &run.log.layout.partitions;
         let names = Vec::from_iter(unread.keys().map(|&it| names[it].to_string()));
         Vec::from_iter((!names.is_empty()).then(|| {
             format!(
@@ -167,7 +168,8 @@ fn rises(run: &RunDetails) -> Vec<String> {
         reported.partition_map(|(name, it)| match it.rises.count {
             0 => Either::Right(name.to_owned()),
             times => {
-                let (times, max) = (human::counted(times, "time"), count(it.rises.max));
+                let times = human::counted(times, "time");
+                let max = count(it.rises.max);
                 Either::Left(format!("{name} ({times}, by up to {max})"))
             }
         });
@@ -227,7 +229,9 @@ pub(crate) fn accuracy(details: &Details) -> Vec<Block> {
             .runs
             .iter()
             .any(|run| !run.spec.lag.mirrors.is_empty());
-        blocks.extend(has_mirrors.then(|| Block::note("Released Kafka offers only the mirror lag flushed. The other four rules are proposals.")));
+        if has_mirrors {
+            blocks.push(Block::note("Released Kafka offers only the mirror lag flushed. The other four rules are proposals."));
+        }
     }
     blocks
 }

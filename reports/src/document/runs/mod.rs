@@ -14,7 +14,7 @@ mod search;
 mod story;
 mod timestamps;
 
-use isrlab_runner::folder::{Folder, FolderKind};
+use isrlab_runner::folder::{CommandKind, Folder};
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Headline, Plan, Results, VERSION};
 use isrlab_sim::cluster::METRICS;
 use itertools::Itertools;
@@ -55,7 +55,7 @@ pub fn runs(
 ) -> Document {
     let (plan, grid) = (&results.plan, Grid::new(results));
     let mut sections = match plan.kind {
-        FolderKind::Fuzz => search::sections(results, folder),
+        CommandKind::Fuzz => search::sections(results, folder),
         _ if plan.axes.is_empty() => vec![Section::new("results", "Results", metrics(&grid))],
         _ => grids::sections(&grid),
     };
@@ -109,7 +109,8 @@ pub fn runs(
         Section::new("reproduce", "Reproduce", [Block::on_page(reproduce(plan))]),
     ]);
     sections.extend(folder.map(|folder| {
-        let (path, files) = (folder.path().display(), folder.manifest.files.join(", "));
+        let path = folder.path().display();
+        let files = folder.manifest.files.join(", ");
         Section::new("", "", [Block::Note(format!("Files in {path}: {files}"))])
     }));
     let findings = checks::findings(results)
@@ -139,7 +140,7 @@ fn scope(grid: &Grid<'_>) -> String {
     let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
     let profiles = match &plan.profiles[..] {
         [only] => only.name().to_owned(),
-        few if plan.kind == FolderKind::Fuzz && few.len() <= headline::NAMED_MAX => {
+        few if plan.kind == CommandKind::Fuzz && few.len() <= headline::NAMED_MAX => {
             human::listed(few.iter().map(|it| it.name()))
         }
         all => counted(all.len(), "profile"),
@@ -149,10 +150,10 @@ fn scope(grid: &Grid<'_>) -> String {
         .iter()
         .map(|key| format!("{} of {}", counted(key.values.len(), "value"), key.title));
     match plan.kind {
-        FolderKind::Fuzz if plan.budget.is_some() => {
+        CommandKind::Fuzz if plan.budget.is_some() => {
             format!("{} under {profiles}", counted(*runs_finished, "run"))
         }
-        FolderKind::Fuzz => format!(
+        CommandKind::Fuzz => format!(
             "{} under {profiles}, {seeds}",
             counted(*runs_finished, "run")
         ),
@@ -180,7 +181,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     // Many metrics without a label would swamp the table. checks.csv and the page have their values.
     let (mut asked, unlabelled): (Vec<_>, Vec<_>) = (plan.asked_metrics().into_iter().unique())
         .partition(|metric| Headline::find(metric).is_some());
-    if unlabelled.len() <= UNLABELLED_MAX || plan.kind == FolderKind::Sweep {
+    if unlabelled.len() <= UNLABELLED_MAX || plan.kind == CommandKind::Sweep {
         asked.extend(unlabelled);
     }
     let shown = HEADLINES.iter().filter(|row| {
@@ -232,13 +233,13 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
                 Cell::count(cell.metric(metric).count())
             })
             .help("Runs in which the metric has a value")
-            .number(
-                "mean (95 % interval)",
-                |(metric, cell)| match wording::is_maximum(metric) {
-                    true => "–".into(),
-                    false => Estimate::of(cell, metric).text(metric).into(),
-                },
-            )
+            .number("mean (95 % interval)", |(metric, cell)| {
+                if wording::is_maximum(metric) {
+                    "–".into()
+                } else {
+                    Estimate::of(cell, metric).text(metric).into()
+                }
+            })
             .number("min", |(metric, cell)| {
                 extreme(metric, cell.metric(metric).min())
             })
@@ -288,9 +289,10 @@ fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
 
 /// Returns the sentences about the simulator, the load and the clients without which the results could mislead.
 fn caveats(results: &Results) -> impl Iterator<Item = String> {
-    let (plan, parts) = (&results.plan, results.not_validated.iter().join(", "));
+    let plan = &results.plan;
+    let parts = results.not_validated.iter().join(", ");
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
-    let cells = if matches!(plan.kind, FolderKind::Fuzz | FolderKind::Reproduce) {
+    let cells = if matches!(plan.kind, CommandKind::Fuzz | CommandKind::Reproduce) {
         Vec::new()
     } else {
         plan.corner_cells()
@@ -313,8 +315,17 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
+    let faults = cells.iter().flat_map(|cell| &cell.spec.faults);
+    let has_fixed_times = faults
+        .map(|it| it.spread)
+        .max()
+        .is_some_and(|it| it.is_zero());
+    let timing = (plan.seeds.count > 1 && has_fixed_times).then(|| {
+        "Seeds move neither a fault's `at` nor the ISR checks. To vary their timing, give the fault a `spread`.".to_owned()
+    });
     parts
         .into_iter()
+        .chain(timing)
         .chain(rates)
         .chain(coarse)
         .chain(clients::differences(
@@ -338,7 +349,7 @@ fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
         Block::command(&label.unwrap_or_default(), layer.text())
     });
     let repeatability = match plan.kind {
-        FolderKind::Reproduce => "The scenario's text describes the simulation. Real runs differ from it, and from each other.".to_owned(),
+        CommandKind::Reproduce => "The scenario's text describes the simulation. Real runs differ from it, and from each other.".to_owned(),
         _ => format!(
             "Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads."
         ),

@@ -14,15 +14,21 @@ use crate::{human, wording};
 const ROWS_MAX: usize = 12;
 
 /// The rows that are not in [`HEADLINES`], and whose name is not plain English.
-#[rustfmt::skip]
 const LABELS: &[(&str, &str)] = &[
-    ("ack_gap_ms_worst", "longest ack gap"), ("ack_gap_ms_best", "ack gap, best partition"),
-    ("read_gap_ms_worst", "longest read gap"), ("loss_with_acks_all", "loss with acks=all"),
-    ("election_first_ms", "first election"), ("election_epoch_max", "last elected epoch"),
-    ("fenced_first_ms", "first fencing"), ("unfenced_last_ms", "last unfencing"),
-    ("isr_expand_last_ms", "last expand"), ("isr_shrinks_by_leader", "shrinks by leaders"),
-    ("isr_removed_brokers", "brokers that left an ISR"), ("isrs_at_end", "final ISRs"),
-    ("under_replicated_ms", "UnderReplicated, sum"), ("backfill_ms", "backfill"),
+    ("ack_gap_ms_worst", "longest ack gap"),
+    ("ack_gap_ms_best", "ack gap, best partition"),
+    ("read_gap_ms_worst", "longest read gap"),
+    ("loss_with_acks_all", "loss with acks=all"),
+    ("election_first_ms", "first election"),
+    ("election_epoch_max", "last elected epoch"),
+    ("fenced_first_ms", "first fencing"),
+    ("unfenced_last_ms", "last unfencing"),
+    ("isr_expand_last_ms", "last expand"),
+    ("isr_shrinks_by_leader", "shrinks by leaders"),
+    ("isr_removed_brokers", "brokers that left an ISR"),
+    ("isrs_at_end", "final ISRs"),
+    ("under_replicated_ms", "UnderReplicated, sum"),
+    ("backfill_ms", "backfill"),
 ];
 
 /// Builds the document of `isrlab reproduce`.
@@ -39,10 +45,14 @@ pub fn reproduction(
         sections.insert(0, comparison(&real.comparison));
     }
     sections.sort_by_key(|it| it.id != "checks");
-    let (plan, remarks) = (&results.plan, &mut document.verdict.remarks);
-    remarks.extend((real.outcomes.len() > 1).then(|| frequency(results, real)));
+    let plan = &results.plan;
+    let remarks = &mut document.verdict.remarks;
+    if real.outcomes.len() > 1 {
+        remarks.push(frequency(results, real));
+    }
     remarks.extend(real.simulated.map(|it| simulated(results, it)));
-    let (length, seed) = (human::length(plan.scenario.duration()), plan.seeds.first);
+    let length = human::length(plan.scenario.duration());
+    let seed = plan.seeds.first;
     let patched = real.is_patched.then_some(" with patched classes");
     let build = real.kafka.clone() + patched.unwrap_or_default();
     document.scope = format!("{length} on real Kafka {build}, seed {seed}");
@@ -52,9 +62,12 @@ pub fn reproduction(
 fn frequency(results: &Results, real: &Reproduction) -> String {
     let runs = real.outcomes.len();
     let count = |outcome| real.outcomes.iter().filter(|it| **it == outcome).count();
-    let (failed, undecided) = (count(Outcome::Failed), count(Outcome::Incomplete));
+    let failed = count(Outcome::Failed);
+    let undecided = count(Outcome::Incomplete);
     let mut text = format!("A violation occurred in {failed} of {runs} runs");
-    text.extend((undecided > 0).then(|| format!("; {undecided} had no verdict")));
+    if undecided > 0 {
+        text += &format!("; {undecided} had no verdict");
+    }
     let flapped = results.cells[0].metric("flapped").mean().unwrap_or(0.0) * runs as f64;
     // Flapping violates no guarantee, but can be the reason for the runs.
     if failed == 0 && flapped > 0.0 {
@@ -64,7 +77,8 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
 }
 
 fn simulated(results: &Results, violation: Violation) -> String {
-    let (property, cause) = (violation.property.name(), violation.cause.name());
+    let property = violation.property.name();
+    let cause = violation.cause.name();
     let subject = format!("The simulation of {}", results.plan.profiles[0].name());
     let mut checks = results.checks.iter().map(|it| &it.check);
     if checks.any(|it| it.name == property && it.violation.is_some()) {
@@ -85,7 +99,9 @@ fn comparison(rows: &[Row]) -> Section {
         "{agreeing} of {} rows agree within 15 % (times: at least 1 s).",
         rows.len()
     );
-    tally.extend((!more.is_empty()).then_some(" report.html has all of them."));
+    if !more.is_empty() {
+        tally += " report.html has all of them.";
+    }
     let more = Block::collapsed("More rows", [table(more)]);
     let blocks = [table(first), more, Block::Note(tally)];
     Section::new("results", "Real and simulated", blocks)

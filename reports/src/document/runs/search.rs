@@ -22,7 +22,8 @@ fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a Check
 }
 
 pub(crate) fn headline(results: &Results) -> String {
-    let (findings, mut runs) = (findings(results), counted(results.runs_finished, "run"));
+    let findings = findings(results);
+    let mut runs = counted(results.runs_finished, "run");
     if let Some(search) = results.search.as_ref().filter(|it| it.runs_thin > 0) {
         let [written, thin] = [search.runs_as_written, search.runs_thin].map(count);
         runs += &format!(" ({written} as written, {thin} thin)");
@@ -70,7 +71,7 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         .text("property", |(finding, totals)| {
             format!(
                 "{} {}",
-                document::Status::from(totals[0].outcome).symbol(),
+                document::Mark::from(totals[0].outcome).symbol(),
                 finding.property
             )
         })
@@ -125,16 +126,19 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         .filter(|name| !findings.iter().any(|(it, _)| it.is_named(name)))
         .unique()
         .join(", ");
-    notes.extend((!unused.is_empty()).then(|| format!("Allowed, but never found: {unused}.")));
+    if !unused.is_empty() {
+        notes.push(format!("Allowed, but never found: {unused}."));
+    }
     let unconfirmed = thin()
         .map(|it| &it.check.cause)
         .filter(|&name| findings.iter().all(|(it, _)| it.to_string() != *name))
         .unique()
         .join(", ");
-    notes.extend(
-        (!unconfirmed.is_empty())
-            .then(|| format!("Only in thin runs, and not confirmed as written: {unconfirmed}.")),
-    );
+    if !unconfirmed.is_empty() {
+        notes.push(format!(
+            "Only in thin runs, and not confirmed as written: {unconfirmed}."
+        ));
+    }
 
     let mut commands = Vec::new();
     if let Some((example, folder)) = findings
@@ -163,11 +167,9 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
             play_command(&folder.file(&example.files[0])),
         ));
     }
-    commands.extend(
-        results
-            .is_complete()
-            .then(|| ("Repeat this search:", plan.command())),
-    );
+    if results.is_complete() {
+        commands.push(("Repeat this search:", plan.command()));
+    }
     let failures = findings
         .iter()
         .filter(|(_, totals)| totals[0].outcome == Outcome::Failed);
@@ -176,9 +178,9 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         .map(|name| format!("--allow {}", quoted(&name)))
         .unique()
         .join(" ");
-    commands.extend(
-        (!options.is_empty()).then_some(("To fail only on new findings, as in CI, add:", options)),
-    );
+    if !options.is_empty() {
+        commands.push(("To fail only on new findings, as in CI, add:", options));
+    }
     vec![
         Section::new(
             "findings",
@@ -210,10 +212,8 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
 }
 
 fn coverage(results: &Results) -> Vec<Block> {
-    let (search, file) = (
-        results.search.clone().unwrap_or_default(),
-        results.plan.scenario.file(),
-    );
+    let search = results.search.clone().unwrap_or_default();
+    let file = results.plan.scenario.file();
     let runs_with = |name: &str| -> u64 {
         named(results, name)
             .filter(|it| it.check.status > Status::NotTested)

@@ -6,7 +6,7 @@ use isrlab_runner::{Check, CheckKind, Plan};
 use isrlab_sim::history::Cause;
 use itertools::Itertools;
 
-use crate::document::{Block, Item, Section, Status};
+use crate::document::{Block, Item, Mark, Section};
 use crate::human::{ms, time};
 use crate::run_log::Details;
 use crate::story::{short_story, steps_to};
@@ -36,7 +36,7 @@ pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
         }
         let items = steps.into_iter().map(|step| {
             let text = format!("{}: {}", time(ms(step.at.as_nanos())), step.text);
-            Item::new(Status::Unmarked, text, step.causes)
+            Item::new(Mark::Unmarked, text, step.causes)
         });
         blocks.push(Block::collapsed(
             title + ": all steps",

@@ -107,7 +107,9 @@ fn describe_retention(run: &RunDetails) -> Vec<String> {
     let is_checked = run.spec.replication.log_retention_check_interval <= run.spec.duration;
     let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
     let clauses = topics.filter_map(|(topic, stats)| {
-        let (name, early, late) = (&topic.name, stats.deleted_early, stats.kept_late);
+        let name = &topic.name;
+        let early = stats.deleted_early;
+        let late = stats.kept_late;
         if early + late > 0 {
             let [early, late] = [early, late].map(human::count);
             return Some(format!(

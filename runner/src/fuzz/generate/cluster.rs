@@ -70,9 +70,11 @@ pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
     }
     let topic = &mut file.topics[0];
     // Few small records, so that the smallest fetches still copy them in time.
-    (topic.size, topic.record_bytes) = (Some(Bytes(100)), Some(Bytes(1)));
+    topic.size = Some(Bytes(100));
+    topic.record_bytes = Some(Bytes(1));
     if random.one_in(2) {
-        (topic.retention_ms, topic.segment_bytes) = (Some(Millis(20_000)), Some(Bytes(500)));
+        topic.retention_ms = Some(Millis(20_000));
+        topic.segment_bytes = Some(Bytes(500));
         topic.retention_bytes = random.maybe(2, &[Bytes(2_000)]);
         topic.segment_ms = random.maybe(2, &[Millis(2_000)]);
         file.producers[0].clock_offset = (random.maybe(2, &[-60, 60])).map(|s| SignedDuration {
@@ -228,9 +230,10 @@ fn producer(
     has_slow_commits: bool,
     random: &mut Random,
 ) -> Producer {
-    let acks = match is_safe {
-        true => Acks::All,
-        false => random.pick(&[Acks::None, Acks::Leader, Acks::All]),
+    let acks = if is_safe {
+        Acks::All
+    } else {
+        random.pick(&[Acks::None, Acks::Leader, Acks::All])
     };
     let rate = Some(Rate::Events(random.pick(&[1.0, 1.0, 2.0, 2.0, 5.0, 10.0])));
     let arrivals = match random.between(0, 3) {
@@ -349,10 +352,8 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
         return;
     };
     let limit_ms = random.pick(&[5_000, 20_000]);
-    let (settings, limit) = (
-        file.settings.get_or_insert_default(),
-        <Duration>::from_millis(limit_ms),
-    );
+    let settings = file.settings.get_or_insert_default();
+    let limit = <Duration>::from_millis(limit_ms);
     if rules.has(TimestampKey::Before) {
         set(settings, "log.message.timestamp.before.max.ms", limit);
         set(settings, "log.message.timestamp.after.max.ms", limit);

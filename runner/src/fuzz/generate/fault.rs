@@ -80,27 +80,31 @@ impl Target<'_> {
         };
         let assigned = others.iter().filter(is_about_partition);
         for id in assigned.flat_map(|fault| fault.replicas.iter().flatten()) {
-            replicas.extend((!replicas.contains(id)).then_some(id));
+            if !replicas.contains(id) {
+                replicas.push(*id);
+            }
         }
         let id = match focus.and_then(|visit| replicas.get(visit.slot)) {
             Some(&id) if random.one_in(2) => id,
             _ => random.pick(&replicas),
         };
-        let broker = match random.one_in(3) {
-            true => BrokerRef::LeaderOf {
+        let broker = if random.one_in(3) {
+            BrokerRef::LeaderOf {
                 topic: topic.name.clone(),
                 partition,
-            },
-            false => BrokerRef::Id(id),
+            }
+        } else {
+            BrokerRef::Id(id)
         };
         let length = self.length(random);
         let extra = Duration::from_millis(random.magnitude(10, 2_500));
         let mut fault = Fault {
             kind,
             at: Duration::from_millis(at_ms),
-            broker: match kind.loses_data() {
-                true => Some(BrokerRef::Id(id)),
-                false => kind.requires("broker").then(|| broker.clone()),
+            broker: if kind.loses_data() {
+                Some(BrokerRef::Id(id))
+            } else {
+                kind.requires("broker").then(|| broker.clone())
             },
             topic: kind.accepts("topic").then(|| topic.name.clone()),
             partition: kind.accepts("partition").then_some(partition),
@@ -150,7 +154,8 @@ impl Target<'_> {
             ThrottleChange => {
                 spec.profile.throttle?;
                 let mut rate = || Some(ThrottleRate(Some(random.magnitude(100, 100_000))));
-                (fault.leader_throttled_rate, fault.follower_throttled_rate) = (rate(), rate());
+                fault.leader_throttled_rate = rate();
+                fault.follower_throttled_rate = rate();
             }
             FetcherStall => fault.broker = Some(BrokerRef::Id(random.pick(first))),
             Hold => {
@@ -227,18 +232,19 @@ impl Target<'_> {
         if !ever.contains(&new) && ever.len() < REPLICAS_MAX {
             candidates.push(new);
         }
-        let fewest = match self.is_safe {
-            true => self
-                .spec
+        let fewest = if self.is_safe {
+            self.spec
                 .effective_min_isrs()
                 .max()
                 .unwrap_or(1)
-                .min(first.len()),
-            false => 1,
+                .min(first.len())
+        } else {
+            1
         };
-        let count = match random.one_in(3) {
-            true => random.between(fewest, candidates.len()),
-            false => first.len(),
+        let count = if random.one_in(3) {
+            random.between(fewest, candidates.len())
+        } else {
+            first.len()
         };
         random.subset(&candidates, count)
     }

@@ -58,7 +58,9 @@ impl Generator {
         });
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
-        (template.summary, template.about, template.sweep) = (None, None, None);
+        template.summary = None;
+        template.about = None;
+        template.sweep = None;
         template.compare_only(profile);
         let invariants = base.invariants_under(profile);
         template.retain_invariants(|name| {
@@ -88,12 +90,13 @@ impl Generator {
         if !self.limits.kinds.is_empty() {
             return self.limits.kinds.clone();
         }
-        let (has_mirror, has_group) = match self.has_random_cluster() {
-            true => (true, self.profile.share.is_some()),
-            false => (
+        let (has_mirror, has_group) = if self.has_random_cluster() {
+            (true, self.profile.share.is_some())
+        } else {
+            (
                 !self.template.mirrors.is_empty(),
                 !self.template.share_groups.is_empty(),
-            ),
+            )
         };
         let can_happen = |kind: &FaultKind| {
             weight(*kind) > 0

@@ -52,7 +52,7 @@ impl OutputOptions {
             && let Err(error) = write_junit(path, &document.name, &checks)
         {
             checks.push(unwritten(&error));
-            document.verdict.status = Outcome::of(&checks).into();
+            document.verdict.mark = Outcome::of(&checks).into();
             document
                 .verdict
                 .remarks
@@ -65,8 +65,9 @@ impl OutputOptions {
             Format::Text => document.text(),
             Format::Json => {
                 let mut data = document.json();
-                (data["outcome"], data["exit_code"], data["checks"]) =
-                    (json!(outcome), json!(code as u8), json!(checks));
+                data["outcome"] = json!(outcome);
+                data["exit_code"] = json!(code as u8);
+                data["checks"] = json!(checks);
                 format!("{data:#}\n")
             }
         };
@@ -85,7 +86,8 @@ impl OutputOptions {
 
 /// Prints a write error, and returns the check that makes the command incomplete.
 pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
-    let (name, evidence) = ("all files are written", error.to_string());
+    let name = "all files are written";
+    let evidence = error.to_string();
     output::error(&evidence);
     CheckTotal::new(
         Check::new(CheckKind::Completion, name, Status::Undecided, evidence),
