@@ -86,10 +86,10 @@ impl<'a> Search<'a> {
         let mut results = self.on_threads(threads, &indices, &search);
         indices.retain(|&index| is_out_of_memory(&results[index]));
         if threads > 1 && !indices.is_empty() {
-            let states = |result: &R| report(result).map_or(u64::MAX, |it| it.distinct_states);
+            let steps = |result: &R| report(result).map_or(u64::MAX, |it| it.transitions);
             for (&index, repeated) in indices.iter().zip(self.on_threads(1, &indices, &search)) {
                 // The timeout can stop the second attempt before the violations of the first.
-                if states(&repeated) >= states(&results[index]) {
+                if steps(&repeated) >= steps(&results[index]) {
                     results[index] = repeated;
                 }
             }

@@ -62,6 +62,11 @@ impl<'a> Budget<'a> {
         check(model, &limits, &mut |states| self.report(states))
     }
 
+    /// Returns the largest number of states that a phase has reported as progress.
+    pub(crate) fn visited(&self) -> u64 {
+        self.visited.map_or(0, |visited| visited.load(Relaxed))
+    }
+
     fn report(&self, states: u64) {
         if let Some(visited) = self.visited {
             visited.fetch_max(states, Relaxed);

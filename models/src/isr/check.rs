@@ -273,12 +273,16 @@ fn analyse(
         Err(reason) => {
             let report = Report {
                 stopped: Some(reason),
+                distinct_states: budget.visited(),
                 ..Report::default()
             };
             return Ok((report, counters.iter().copied().map(unknown).collect()));
         }
     };
-    let (report, witnesses) = verify(setting, &bounds, budget)?;
+    let (mut report, witnesses) = verify(setting, &bounds, budget)?;
+    if !report.is_complete() {
+        report.distinct_states = report.distinct_states.max(budget.visited());
+    }
     let findings = bounds
         .into_iter()
         .zip(witnesses)

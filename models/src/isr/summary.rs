@@ -94,7 +94,17 @@ pub(super) fn warnings(
             setting.subject()
         ))
     });
-    let mut lines = skipped.unique().collect_vec();
+    let has_two = settings.iter().any(|it| it.followers == 2);
+    let too_few = settings
+        .iter()
+        .filter(|it| !has_two && it.custom.as_ref().is_some_and(|own| own.followers == 2))
+        .map(|setting| {
+            format!(
+                "Warning: {} counts replicas, so 1 follower may leave a clause untested. Use --followers 2.",
+                setting.subject()
+            )
+        });
+    let mut lines = skipped.chain(too_few).unique().collect_vec();
     let reasons = results.reports.iter().map(|report| report.stopped);
     let stopped = settings
         .iter()
@@ -112,7 +122,8 @@ pub(super) fn warnings(
         };
         lines.push(format!(
             "Not finished: {subjects}.{limit} A search gets smaller with constants that are small multiples of each \
-             other (--set rule.PARAMETER=VALUE), --writes 1, --start established or --followers 1."
+             other (--set rule.PARAMETER=VALUE). The options --writes 1, --start established and --followers 1 \
+             also help, but can hide violations."
         ));
     }
     lines
@@ -204,7 +215,12 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
             .is_some_and(|it| it.reads(quantity.name()))
     };
     let leader = setting.leader();
+    let rule = setting.custom.as_deref().and_then(|it| it.rule.as_ref());
+    let sets_waits = rule.is_some_and(|(table, _)| table.high_watermark_waits.is_some());
     let notes = [
+        sets_waits.then(|| {
+            "No guarantee requires commits, so high.watermark.waits may block writes forever.".to_owned()
+        }),
         setting.reads.map(|it| {
             format!(
                 "The producer waits while a follower lacks {}.",

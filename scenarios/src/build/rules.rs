@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use isrlab_sim::cluster::spec::FaultSpec;
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Cause;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::properties::Property;
@@ -73,7 +74,29 @@ pub(crate) fn rule(
     at: &Location,
     faults: &[FaultSpec],
 ) -> Result<OwnRule, Problem> {
-    check_parameter_names(&table.parameters, at.entry("parameters"))?;
+    let parameters = at.entry("parameters");
+    check_parameter_names(&table.parameters, parameters)?;
+    parse_rule(table, at, faults).map_err(|problem| {
+        // An override is at fault if the rule is valid with a value of the other type.
+        let of_override = table.parameters.iter().find_map(|(name, value)| {
+            let (other, message) = match value {
+                Parameter::Number(_) => (
+                    Parameter::Duration(SimDuration::from_secs(1)),
+                    "needs a unit, as in 500ms",
+                ),
+                Parameter::Duration(_) => (Parameter::Number(1), "must be a number without a unit"),
+            };
+            let mut changed = table.clone();
+            changed.parameters.insert(name.clone(), other);
+            let entry = parameters.entry(name);
+            (!entry.override_spans().is_empty() && parse_rule(&changed, at, faults).is_ok())
+                .then(|| entry.problem(message))
+        });
+        of_override.unwrap_or(problem)
+    })
+}
+
+fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result<OwnRule, Problem> {
     let mut clauses = [const { None }; Clause::ALL.len()];
     for (clause, parsed) in Clause::ALL.into_iter().zip(&mut clauses) {
         let (Some(text), at) = (table.clause(clause), at.entry(clause.name())) else {

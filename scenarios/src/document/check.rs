@@ -276,6 +276,13 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
                     under [settings], or in a fault of kind \"throttle-change\"";
         return problem("unknown key").help(help.to_owned());
     }
+    if let Some((parent, key)) = name.split_once('.')
+        && allowed.contains(&parent)
+        && allowed.contains(&key)
+    {
+        let help = format!("there is no table `{parent}` here; set `{key}`, or all of `{parent}`");
+        return problem("unknown key").help(help);
+    }
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
     let hint = hint_for_expect(name).filter(|_| allowed.contains(&"holds"));

@@ -119,6 +119,10 @@ impl Metric {
             "hw_stalled_ms" | "hw_stalled_ms_max" => {
                 (summary.ends_stalled, "a high watermark was still stalled")
             }
+            // The next leader has another clock.
+            name if name.starts_with("timestamp_") => {
+                (summary.ends_before_election, PENDING_CHANGE)
+            }
             "consumer_gap_ms_max" => (
                 summary.consumers.ends_in_gap,
                 "a consumer was still waiting",

@@ -231,7 +231,9 @@ impl Monitor {
             } else if !awaited_slots.contains(slot) {
                 return None;
             } else if settings.rules.custom.is_some() {
-                time_until(|wait| !state.awaited(&settings, clock + wait).contains(slot))
+                // `state` lacks the fetches of an idle partition.
+                let idle = follower_state.last_caught_up - state.follower(slot).last_caught_up;
+                time_until(|wait| !state.awaited(&settings, clock + wait - idle).contains(slot))
                     .map_or(SimTime::MAX, after)
             } else {
                 after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))

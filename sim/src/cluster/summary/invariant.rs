@@ -1,6 +1,6 @@
 //! The results of the invariants that users write.
 
-use crate::engine::SimTime;
+use crate::engine::{SimDuration, SimTime};
 
 /// The result of one [`Invariant`](crate::invariant::Invariant) in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,6 +15,8 @@ pub struct InvariantResult {
     pub was_undecided: bool,
     /// The start of the oldest `within` period that was open at the end.
     pub open: Option<SimTime>,
+    /// If it reads `writable`: a time without commits that is longer than `within` and than every outage.
+    pub unseen_stall: Option<SimDuration>,
     /// The first violation.
     pub violation: Option<InvariantViolation>,
     /// The number of partitions that violated it.
