@@ -7,7 +7,7 @@ use isrlab_sim::protocol::controller::kraft::ControllerError;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{
     AlteredPartition, Arena, Body, BrokerChangeKind, Config, ConnectionId, Context, ControllerNode,
-    Delay, Effects, Event, Generation, Message, ProduceBatch, Proposal, Timer,
+    Delay, Effects, Event, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
 };
 use isrlab_sim::protocol::properties::Property;
 use isrlab_sim::protocol::properties::partition::RecordId;
@@ -171,7 +171,7 @@ impl Effects for Recorder<'_> {
         &mut self,
         _: &ProduceBatch,
         _: Offset,
-    ) -> Result<Option<[TimeMs; 2]>, ProduceError> {
+    ) -> Result<Option<LargestTimestamp>, ProduceError> {
         Ok(None)
     }
 

@@ -14,11 +14,12 @@ use isrlab_sim::protocol::node::broker::{BrokerTimer, Disk};
 use isrlab_sim::protocol::node::{
     Arena, Body, Broker, CLOCK_AT_START_MS, Config, ConnectionId, Context, ControllerNode,
     Generation, Host, Message, PartitionConfig, ProduceBatch, ProduceRequest, Replica,
-    ReplicaIndex, ReplicationSettings, setup,
+    ReplicaIndex, setup,
 };
 use isrlab_sim::protocol::partition::Epochs;
 use isrlab_sim::protocol::properties::partition::PartitionView;
 use isrlab_sim::protocol::records::Records;
+use isrlab_sim::protocol::settings::ReplicationSettings;
 use isrlab_sim::protocol::{Acks, LeaderSettings, TermId, TimeMs};
 use smallvec::SmallVec;
 

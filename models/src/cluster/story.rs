@@ -103,7 +103,7 @@ pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
                     // Kafka applies the settings after the partitions.
                     if let Input::Message(_, message) = input
                         && let Body::MetadataUpdate(update) = &message.body
-                        && let Some((.., value)) = update.min_isrs.last()
+                        && let Some(value) = update.min_isrs.last().map(|it| it.value)
                     {
                         verbs.push(format!("reads min.insync.replicas {value}"));
                     }

@@ -15,7 +15,7 @@
 
 use isrlab_sim::protocol::membership::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
-    FollowerLog, FollowerState, FollowerTimers, Offset, PartitionLeader, ReplicaSet, TimeMs,
+    FollowerState, FollowerTimers, LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs,
     UNKNOWN_OFFSET,
 };
 
@@ -104,7 +104,7 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
     };
     let time = |age: u8| TimeMs((NOW - i64::from(age)) * setting.tick_ms);
     let followers = usize::from(setting.followers);
-    let log = FollowerLog {
+    let log = LogOffsets {
         log_end_offset: offset(0),
         high_watermark: offset(state.high_watermark),
     };

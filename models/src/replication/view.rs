@@ -1,8 +1,9 @@
 //! An unpacked, read-only view of a state.
 
 use isrlab_sim::protocol::FollowerTruncation;
+use isrlab_sim::protocol::log::EndOfEpoch;
 use isrlab_sim::protocol::log::NO_EPOCH;
-use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog};
+use isrlab_sim::protocol::truncation::EpochLog;
 
 use super::constants::Constants;
 use super::layout::Layout;

@@ -84,6 +84,12 @@ impl ReplicaSet {
         ReplicaSet(self.0 & other.0)
     }
 
+    /// The members of exactly one of the sets.
+    #[inline]
+    pub(crate) fn symmetric_difference(self, other: ReplicaSet) -> Self {
+        ReplicaSet(self.0 ^ other.0)
+    }
+
     /// Whether `other` has every member. That includes equal sets.
     #[inline]
     pub fn is_subset_of(self, other: ReplicaSet) -> bool {

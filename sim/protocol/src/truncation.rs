@@ -6,8 +6,7 @@
 //! Sources: KIP-101 (leader epochs instead of the high watermark), KIP-279 (a second request after
 //! quick elections) and KIP-320 (leader epochs in fetches).
 
-pub use super::log::EndOfEpoch;
-use super::log::{History, NO_EPOCH, TermId};
+use super::log::{EndOfEpoch, History, NO_EPOCH, TermId};
 use super::profile::FollowerTruncation;
 use super::types::Offset;
 
@@ -78,6 +77,16 @@ pub(crate) struct TruncationStep {
     pub next_epoch: Option<i32>,
 }
 
+impl TruncationStep {
+    /// Returns a step after which no further request is needed.
+    pub(crate) fn last(to: Offset) -> Self {
+        TruncationStep {
+            to,
+            next_epoch: None,
+        }
+    }
+}
+
 /// Decides where a follower truncates (`AbstractFetcherThread.getOffsetTruncationState`).
 /// `high_watermark` is the follower's.
 #[inline]
@@ -87,17 +96,15 @@ pub(crate) fn truncation_step<F: EpochLog>(
     high_watermark: Offset,
     response: Option<EndOfEpoch>,
 ) -> TruncationStep {
-    let done = |to| TruncationStep {
-        to,
-        next_epoch: None,
-    };
     match (rule, response) {
-        (FollowerTruncation::ToHighWatermark, _) | (_, None) => done(high_watermark),
-        (FollowerTruncation::EpochEnd, Some(leader)) => done(leader.end),
+        (FollowerTruncation::ToHighWatermark, _) | (_, None) => {
+            TruncationStep::last(high_watermark)
+        }
+        (FollowerTruncation::EpochEnd, Some(leader)) => TruncationStep::last(leader.end),
         (_, Some(leader)) => {
             let local = follower.end_of_epoch(leader.epoch);
             if local.epoch == leader.epoch {
-                done(local.end.min(leader.end))
+                TruncationStep::last(local.end.min(leader.end))
             } else {
                 TruncationStep {
                     to: local.end,

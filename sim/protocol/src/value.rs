@@ -146,6 +146,9 @@ scalar! {
 }
 
 /// Parses a duration such as `1.5s`.
+///
+/// # Errors
+/// Unless it is a number with a unit, in whole nanoseconds up to [`SimDuration::MAX`].
 pub fn parse_duration(text: &str) -> Result<SimDuration, ValueError> {
     // Only the reason is kept: the `accepted:` line already lists the units.
     text.parse::<SimDuration>()
@@ -183,6 +186,9 @@ scalar! {
 }
 
 /// Checks a range. -1, which is Kafka's "no limit", becomes `u64::MAX`.
+///
+/// # Errors
+/// If `value` is outside `min..=max`.
 pub fn in_range(value: i64, min: i64, max: i64) -> Result<u64, ValueError> {
     if (min..=max).contains(&value) {
         Ok(value as u64)
@@ -274,6 +280,9 @@ pub fn parse_size(text: &str) -> Result<i64, ValueError> {
 }
 
 /// Parses bytes per second above 0, such as `125MB/s`. The `/s` is optional.
+///
+/// # Errors
+/// As [`parse_size`], or if the rate is below one byte per second.
 pub fn parse_bandwidth(text: &str) -> Result<u64, ValueError> {
     in_range(
         parse_size(text.strip_suffix("/s").unwrap_or(text))?,

@@ -15,7 +15,7 @@ use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
-    Effects, Generation, Message, ProduceBatch, Proposal, Timer,
+    Effects, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
 
@@ -413,7 +413,7 @@ impl Effects for NodeEffects<'_> {
         &mut self,
         batch: &ProduceBatch,
         base: Offset,
-    ) -> Result<Option<[TimeMs; 2]>, ProduceError> {
+    ) -> Result<Option<LargestTimestamp>, ProduceError> {
         let (broker, now) = (self.broker(), self.now());
         let Environment {
             timestamps: Some(timestamps),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet, TimeMs,
+    Acks, IsrProfile, LeaderSettings, LogOffsets, PartitionLeader, Profile, ReplicaSet, TimeMs,
 };
 use serde::Deserialize;
 
@@ -79,7 +79,7 @@ fn run(sequence: &Sequence) -> usize {
     let mut now = sequence.start_time_ms;
     let mut leader: PartitionLeader<REPLICAS_MAX> =
         PartitionLeader::new(sequence.replicas.len(), slot_of(sequence.leader), now);
-    let initial = FollowerLog {
+    let initial = LogOffsets {
         log_end_offset: sequence.initial_leo,
         high_watermark: sequence.initial_hw,
     };

@@ -2,7 +2,7 @@
 
 use isrlab_sim::properties::{InvariantState, check_step};
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, IsrProfile, LeaderSettings, PartitionLeader, ProduceError, Profile,
+    Acks, IsrProfile, LeaderSettings, LogOffsets, PartitionLeader, ProduceError, Profile,
     ReplicaSet, TimeMs,
 };
 use proptest::prelude::*;
@@ -41,7 +41,7 @@ fn profile() -> impl Strategy<Value = Profile> {
 struct Partition {
     settings: LeaderSettings<'static>,
     leader: PartitionLeader<REPLICAS>,
-    followers: [FollowerLog; REPLICAS],
+    followers: [LogOffsets; REPLICAS],
     responses: [(i64, i64); REPLICAS],
     memory: InvariantState,
     now: TimeMs,

@@ -218,9 +218,10 @@ impl ProducerSettings {
             ("reconnect.backoff.ms", self.reconnect_backoff.as_nanos()),
         ];
         // librdkafka only requires `message.timeout.ms` to be greater than `linger.ms`.
-        let min = match self.rules.is_librdkafka {
-            true => self.linger + SimDuration::from_millis(1),
-            false => (self.linger + self.request_timeout).min(millis(i32::MAX as u64)),
+        let min = if self.rules.is_librdkafka {
+            self.linger + SimDuration::from_millis(1)
+        } else {
+            (self.linger + self.request_timeout).min(millis(i32::MAX as u64))
         };
         if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
             Err(Zero { key })
@@ -245,18 +246,22 @@ impl ProducerSettings {
     /// Returns the backoff after this many consecutive failures. Kafka adds up to 20 % of jitter to
     /// the exponential backoff; this is its mean.
     pub(crate) fn backoff(&self, attempts: u32) -> SimDuration {
-        match self.rules.exponential_backoff {
-            true => exponential(self.retry_backoff, self.retry_backoff_max, attempts),
-            false => self.retry_backoff,
+        if self.rules.exponential_backoff {
+            exponential(self.retry_backoff, self.retry_backoff_max, attempts)
+        } else {
+            self.retry_backoff
         }
     }
 
     /// Returns the timeout of an attempt to connect, after this many have failed in a row.
     pub fn connect_timeout(&self, failures: u16) -> SimDuration {
-        match self.rules.has_setup_timeout {
-            false => millis(127_000),
-            true if self.rules.is_librdkafka => self.setup_timeout,
-            true => setup_timeout(self.setup_timeout, self.setup_timeout_max, failures),
+        if !self.rules.has_setup_timeout {
+            // Linux gives up after this time.
+            millis(127_000)
+        } else if self.rules.is_librdkafka {
+            self.setup_timeout
+        } else {
+            setup_timeout(self.setup_timeout, self.setup_timeout_max, failures)
         }
     }
 

@@ -1,11 +1,10 @@
-//! The ISR profiles for ISR membership.
+//! The rules for joining and leaving the ISR.
 //!
 //! An ISR profile consists of a check period and four rules: [`CaughtUpRule`], `OutOfSyncRule`,
 //! [`JoinRule`] and `HighWatermarkRule`. To add an ISR profile, add a row to
 //! [`IsrProfile::rules`]. An [`IsrRule`] changes the decisions of an ISR profile from outside.
 //!
-//! The "lag time" is
-//! `replica.lag.time.max.ms`. In names, 4485 stands for KAFKA-4485.
+//! The "lag time" is `replica.lag.time.max.ms`. In names, 4485 stands for KAFKA-4485.
 
 mod caught_up;
 mod custom;
@@ -28,7 +27,7 @@ pub use reset::NewLeaderReset;
 use super::types::TimeMs;
 
 named_enum! {
-    /// An ISR profile for ISR membership, oldest first.
+    /// A set of rules for joining and leaving the ISR, oldest first.
     pub enum IsrProfile: "ISR profile" {
         /// Kafka up to 0.8.2: a follower leaves after the lag time without a fetch, or when it is
         /// more than `replica.lag.max.messages` behind.
@@ -62,6 +61,40 @@ pub struct IsrRules<'a> {
     pub custom: Option<&'a dyn IsrRule>,
 }
 
+const MAX_MESSAGES: IsrRules = IsrRules {
+    caught_up: CaughtUpRule::AnyFetch,
+    out_of_sync: OutOfSyncRule::StuckOrSlow,
+    join: JoinRule::AtHighWatermark,
+    high_watermark: HighWatermarkRule::Isr,
+    check_period_divisor: 1,
+    custom: None,
+};
+const PRE_4485: IsrRules = IsrRules {
+    caught_up: CaughtUpRule::AtLogEnd,
+    out_of_sync: OutOfSyncRule::NotCaughtUp,
+    ..MAX_MESSAGES
+};
+const PROPOSED_4485: IsrRules = IsrRules {
+    caught_up: CaughtUpRule::Proposed4485,
+    join: JoinRule::CaughtUp,
+    check_period_divisor: 2,
+    ..PRE_4485
+};
+const POST_4485: IsrRules = IsrRules {
+    caught_up: CaughtUpRule::AtPreviousLogEnd,
+    high_watermark: HighWatermarkRule::IsrAndCaughtUp,
+    check_period_divisor: 2,
+    ..PRE_4485
+};
+const EPOCH_START: IsrRules = IsrRules {
+    join: JoinRule::AtHighWatermarkAndEpochStart,
+    ..POST_4485
+};
+const EQUAL_LEO: IsrRules = IsrRules {
+    out_of_sync: OutOfSyncRule::NotCaughtUpAndBehind,
+    ..EPOCH_START
+};
+
 impl IsrProfile {
     /// The Kafka versions that had it.
     pub fn versions(self) -> &'static str {
@@ -77,43 +110,13 @@ impl IsrProfile {
 
     /// Returns its built-in rules, without a custom one.
     pub const fn rules(self) -> IsrRules<'static> {
-        use CaughtUpRule as C;
-        use HighWatermarkRule as H;
-        use JoinRule as J;
-        use OutOfSyncRule as O;
-        let (caught_up, out_of_sync, join, high_watermark, check_period_divisor) = match self {
-            IsrProfile::MaxMessages => (C::AnyFetch, O::StuckOrSlow, J::AtHighWatermark, H::Isr, 1),
-            IsrProfile::Pre4485 => (C::AtLogEnd, O::NotCaughtUp, J::AtHighWatermark, H::Isr, 1),
-            IsrProfile::Proposed4485 => (C::Proposed4485, O::NotCaughtUp, J::CaughtUp, H::Isr, 2),
-            IsrProfile::Post4485 => (
-                C::AtPreviousLogEnd,
-                O::NotCaughtUp,
-                J::AtHighWatermark,
-                H::IsrAndCaughtUp,
-                2,
-            ),
-            IsrProfile::EpochStart => (
-                C::AtPreviousLogEnd,
-                O::NotCaughtUp,
-                J::AtHighWatermarkAndEpochStart,
-                H::IsrAndCaughtUp,
-                2,
-            ),
-            IsrProfile::EqualLeo => (
-                C::AtPreviousLogEnd,
-                O::NotCaughtUpAndBehind,
-                J::AtHighWatermarkAndEpochStart,
-                H::IsrAndCaughtUp,
-                2,
-            ),
-        };
-        IsrRules {
-            caught_up,
-            out_of_sync,
-            join,
-            high_watermark,
-            check_period_divisor,
-            custom: None,
+        match self {
+            IsrProfile::MaxMessages => MAX_MESSAGES,
+            IsrProfile::Pre4485 => PRE_4485,
+            IsrProfile::Proposed4485 => PROPOSED_4485,
+            IsrProfile::Post4485 => POST_4485,
+            IsrProfile::EpochStart => EPOCH_START,
+            IsrProfile::EqualLeo => EQUAL_LEO,
         }
     }
 

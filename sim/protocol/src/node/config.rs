@@ -29,9 +29,10 @@ pub struct Config {
 impl ReplicationSettings {
     /// Returns the session timeout of the profile's controller: that of ZooKeeper or of KRaft.
     pub fn session_timeout(&self, profile: &Profile) -> SimDuration {
-        match profile.controller.has_zookeeper() {
-            true => self.zookeeper_session_timeout,
-            false => self.broker_session_timeout,
+        if profile.controller.has_zookeeper() {
+            self.zookeeper_session_timeout
+        } else {
+            self.broker_session_timeout
         }
     }
 }
@@ -103,9 +104,10 @@ impl Config {
 
     /// Returns the time between two heartbeats. A ZooKeeper client pings three times per session timeout.
     pub fn heartbeat_interval(&self) -> SimDuration {
-        match self.profile.controller.has_zookeeper() {
-            true => self.settings.zookeeper_session_timeout / 3,
-            false => self.settings.broker_heartbeat_interval,
+        if self.profile.controller.has_zookeeper() {
+            self.settings.zookeeper_session_timeout / 3
+        } else {
+            self.settings.broker_heartbeat_interval
         }
     }
 

@@ -54,7 +54,7 @@ pub struct PollResult {
 
 /// The state of a consumer's connection to one broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum State {
+pub enum ConnectionState {
     /// It has failed, and no new attempt has begun.
     Closed,
     /// The broker has not accepted it yet.
@@ -69,7 +69,7 @@ pub enum State {
 /// The connection to one broker. It has one fetch in flight at a time.
 #[derive(Clone, Debug, Default)]
 struct Connection {
-    state: State,
+    state: ConnectionState,
     generation: Generation,
     /// Consecutive connection failures.
     failures: u16,
@@ -200,7 +200,9 @@ impl Consumer {
             next_broker: 0,
             refresh: Deadline::NONE,
         };
-        (0..logs.len()).for_each(|index| consumer.mark_changed(index));
+        for index in 0..logs.len() {
+            consumer.mark_changed(index);
+        }
         for broker in consumer.brokers() {
             consumer.set_timer(broker, ConsumerTimer::Poll, cx.now, cx);
         }
@@ -212,8 +214,10 @@ impl Consumer {
     pub fn starting_at(mut self, start: SimTime) -> Self {
         self.start = start;
         for position in self.positions.iter_mut().filter(|_| start > SimTime::ZERO) {
-            (position.offset, position.term) = (UNKNOWN_OFFSET, TermId::EMPTY);
-            (position.up_to_date, position.caught_up_at) = (start, None);
+            position.offset = UNKNOWN_OFFSET;
+            position.term = TermId::EMPTY;
+            position.up_to_date = start;
+            position.caught_up_at = None;
         }
         self
     }
@@ -260,7 +264,8 @@ impl Consumer {
         match message.body {
             _ if message.generation != connection.generation => {}
             Body::Connected => {
-                (connection.state, connection.failures) = (State::Idle, 0);
+                connection.state = ConnectionState::Idle;
+                connection.failures = 0;
                 self.fetch_or_connect(broker, cx);
             }
             Body::Closed => self.close(broker, cx),
@@ -268,7 +273,7 @@ impl Consumer {
                 return self.on_fetch_response(broker, response.results, cx);
             }
             Body::ShareFetchResponse(response) => {
-                connection.state = State::Idle;
+                connection.state = ConnectionState::Idle;
                 if let Some(version) = response.metadata {
                     self.metadata = self.metadata.max(version);
                     self.refresh_metadata(cx);
@@ -288,8 +293,9 @@ impl Consumer {
     /// Fetches until a leader responds without an error. [`Self::on_message`] returns the result.
     pub fn poll(&mut self, cx: &mut Context<'_>) {
         self.is_paused = false;
-        self.brokers()
-            .for_each(|broker| self.fetch_if_leader(broker, cx));
+        for broker in self.brokers() {
+            self.fetch_if_leader(broker, cx);
+        }
     }
 
     /// Continues at `offset` of one of its partitions (`KafkaConsumer.seek`). The response to a
@@ -299,7 +305,8 @@ impl Consumer {
     pub fn seek(&mut self, partition: PartitionIndex, offset: Offset) {
         let index = self.index_of(partition);
         self.leave_session(index);
-        (self.positions[index].offset, self.positions[index].term) = (offset, TermId::EMPTY);
+        self.positions[index].offset = offset;
+        self.positions[index].term = TermId::EMPTY;
         self.mark_changed(index);
     }
 
@@ -325,8 +332,8 @@ impl Consumer {
     }
 
     /// Reopens a closed connection, now or after its backoff. Returns its state.
-    pub fn connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> State {
-        if self.connections[broker].state == State::Closed {
+    pub fn connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> ConnectionState {
+        if self.connections[broker].state == ConnectionState::Closed {
             self.fetch_or_connect(broker, cx);
         }
         self.connections[broker].state
@@ -342,7 +349,8 @@ impl Consumer {
     pub fn send_fetch(&mut self, broker: BrokerId, body: Body, cx: &mut Context<'_>) {
         let timeout_at = cx.now + self.client.consumer.request_timeout;
         let connection = &mut self.connections[broker];
-        (connection.state, connection.timeout_at) = (State::Fetching, timeout_at);
+        connection.state = ConnectionState::Fetching;
+        connection.timeout_at = timeout_at;
         self.send(broker, body, timeout_at, cx);
     }
 
@@ -402,7 +410,8 @@ impl Consumer {
 
     fn leave_session(&mut self, index: usize) {
         let position = &mut self.positions[index];
-        (position.up_to_date, position.is_at_end) = (position.up_to_date(&self.connections), false);
+        position.up_to_date = position.up_to_date(&self.connections);
+        position.is_at_end = false;
         if let Some(broker) = position.session.take() {
             self.connections[broker].partitions -= 1;
             self.connections[broker].forgotten.push(position.partition);
@@ -413,10 +422,10 @@ impl Consumer {
     fn fetch_or_connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let connection = &mut self.connections[broker];
         match (connection.state, connection.retry_at) {
-            (State::Closed, at) if at > cx.now => {
+            (ConnectionState::Closed, at) if at > cx.now => {
                 self.set_timer(broker, ConsumerTimer::Poll, at, cx)
             }
-            (State::Closed, _) => {
+            (ConnectionState::Closed, _) => {
                 let settings = ProducerSettings {
                     setup_timeout: self.client.consumer.setup_timeout,
                     setup_timeout_max: self.client.consumer.setup_timeout_max,
@@ -425,13 +434,14 @@ impl Consumer {
                 // The first failure was that of an open connection.
                 let timeout_at =
                     cx.now + settings.connect_timeout(connection.failures.saturating_sub(1));
-                (connection.state, connection.timeout_at) = (State::Connecting, timeout_at);
+                connection.state = ConnectionState::Connecting;
+                connection.timeout_at = timeout_at;
                 self.send(broker, Body::Connect, timeout_at, cx);
             }
-            (State::Idle, _) if cx.now < self.start => {
+            (ConnectionState::Idle, _) if cx.now < self.start => {
                 self.set_timer(broker, ConsumerTimer::Poll, self.start, cx)
             }
-            (State::Idle, _) if !self.is_paused => self.fetch(broker, cx),
+            (ConnectionState::Idle, _) if !self.is_paused => self.fetch(broker, cx),
             _ => {}
         }
     }
@@ -451,8 +461,8 @@ impl Consumer {
         indices.dedup();
         indices.retain(|&index| {
             let position = &self.positions[index];
-            let (is_led, is_member) =
-                (position.is_led_by(broker), position.session == Some(broker));
+            let is_led = position.is_led_by(broker);
+            let is_member = position.session == Some(broker);
             let is_wanted = is_led && position.retry_at <= cx.now;
             if is_wanted != is_member {
                 self.leave_session(index);
@@ -512,7 +522,8 @@ impl Consumer {
         }
         cx.arena.results.put(results);
         let connection = &mut self.connections[broker];
-        (connection.state, connection.responded_at) = (State::Idle, cx.now);
+        connection.state = ConnectionState::Idle;
+        connection.responded_at = cx.now;
         if errors > 0 {
             self.refresh_metadata(cx);
         }
@@ -535,7 +546,8 @@ impl Consumer {
     /// Processes the result for one position. Returns `false` if the metadata is stale.
     fn read(&mut self, index: usize, result: &FetchResult, cx: &mut Context<'_>) -> bool {
         let position = &mut self.positions[index];
-        (position.up_to_date, position.is_at_end) = (position.up_to_date(&self.connections), false);
+        position.up_to_date = position.up_to_date(&self.connections);
+        position.is_at_end = false;
         let from = position.offset;
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
@@ -585,7 +597,8 @@ impl Consumer {
             cx.emit(Event::ConsumerRewound);
         }
         if to != from {
-            (position.offset, position.term) = (to, cx.arena.records.history.at(result.term, to));
+            position.offset = to;
+            position.term = cx.arena.records.history.at(result.term, to);
             self.mark_changed(index);
         }
         true
@@ -601,7 +614,7 @@ impl Consumer {
         }
         cx.notify(self.socket(broker), Body::Closed);
         let connection = &mut self.connections[broker];
-        connection.state = State::Closed;
+        connection.state = ConnectionState::Closed;
         connection.generation.advance();
         connection.forgotten.clear();
         connection.failures = connection.failures.saturating_add(1);
@@ -629,8 +642,11 @@ impl Consumer {
 
     fn check_timeout(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let connection = &self.connections[broker];
-        let fetch = matches!(connection.state, State::Connecting | State::Fetching)
-            .then_some(connection.timeout_at);
+        let fetch = matches!(
+            connection.state,
+            ConnectionState::Connecting | ConnectionState::Fetching
+        )
+        .then_some(connection.timeout_at);
         let metadata = self
             .metadata_request
             .filter(|&(target, _)| target == broker)
@@ -659,16 +675,19 @@ impl Consumer {
                 .clone()
                 .filter(move |&broker| connections[broker].state == state)
         };
-        if let Some(broker) = in_state(State::Idle)
-            .chain(in_state(State::Fetching))
+        if let Some(broker) = in_state(ConnectionState::Idle)
+            .chain(in_state(ConnectionState::Fetching))
             .next()
         {
             let timeout_at = cx.now + self.client.consumer.request_timeout;
             self.metadata_request = Some((broker, timeout_at));
             return self.send(broker, Body::Metadata, timeout_at, cx);
         }
-        let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
-        if let Some(broker) = closed.filter(|_| in_state(State::Connecting).next().is_none()) {
+        let closed =
+            in_state(ConnectionState::Closed).min_by_key(|&broker| connections[broker].retry_at);
+        if let Some(broker) =
+            closed.filter(|_| in_state(ConnectionState::Connecting).next().is_none())
+        {
             self.fetch_or_connect(broker, cx);
         }
         self.refresh_at(cx.now + self.client.producer.reconnect_backoff, cx);
@@ -693,12 +712,14 @@ impl Consumer {
                 let position = &mut self.positions[index];
                 let leader = cx.arena.metadata.leader(version, position.partition.0);
                 if leader != position.leader {
-                    (position.leader, position.retry_at) = (leader, cx.now);
+                    position.leader = leader;
+                    position.retry_at = cx.now;
                     self.mark_changed(index);
                 }
             }
-            self.brokers()
-                .for_each(|broker| self.fetch_if_leader(broker, cx));
+            for broker in self.brokers() {
+                self.fetch_if_leader(broker, cx);
+            }
         }
         if self
             .positions

@@ -11,7 +11,7 @@ use crate::log::{History, Span};
 use crate::profile::Defect;
 use crate::property::Property;
 use crate::time::{SimDuration, SimTime};
-use crate::{FollowerLog, FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
+use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 
 /// An event of a node. A `replica` shows the state after the event. Events change no state.
 #[derive(Clone, Copy, Debug)]
@@ -69,14 +69,14 @@ pub enum Event<'a> {
     RoleChanged(PartitionIndex),
     /// The backoff of a follower, or its eligibility for the ISR, may have changed.
     FollowerChanged(PartitionIndex),
-    /// A leader has evaluated its high watermark, which was `from`.
+    /// A leader has evaluated its high watermark.
     HighWatermark {
         /// The leader.
         replica: &'a Replica,
         /// The previous high watermark. It can equal the new one.
         from: Offset,
     },
-    /// A leader runs its periodic ISR check. `late` has the out-of-sync followers, if any.
+    /// A leader runs its periodic ISR check.
     IsrChecking {
         /// The leader.
         replica: &'a Replica,
@@ -107,7 +107,7 @@ pub enum Event<'a> {
 
     /// A broker begins the first read for a follower's fetch.
     FetchServed,
-    /// A leader has processed a follower's fetch. `log` and `before` are the states before it.
+    /// A leader has processed a follower's fetch.
     FetchRead {
         /// The partition that was read. A fetch has one event for each.
         partition: PartitionIndex,
@@ -118,7 +118,7 @@ pub enum Event<'a> {
         /// The number of records that the first read found.
         records: Offset,
         /// The leader's offsets before the fetch.
-        log: FollowerLog,
+        log: LogOffsets,
         /// The leader's view of the follower before the fetch.
         before: FollowerState,
         /// The follower was in the committed ISR before the fetch.
@@ -135,19 +135,19 @@ pub enum Event<'a> {
     /// A replica's checkpoint is above the high watermark that it had when its broker stopped.
     /// Precedes its `FollowerLog`.
     StaleCheckpoint(&'a Replica),
-    /// A follower has processed a response, or restarted. Its log was `before`.
+    /// A follower has processed a response, or restarted.
     FollowerLog {
         /// The follower.
         replica: &'a Replica,
         /// Its previous offsets.
-        before: FollowerLog,
+        before: LogOffsets,
     },
     /// A log has lost records at its end.
     Truncated {
         /// The replica with the shorter log.
         replica: &'a Replica,
         /// Its previous offsets.
-        before: FollowerLog,
+        before: LogOffsets,
         /// Tells a step of the protocol from a fault of the disk.
         reason: Removal,
     },
@@ -162,9 +162,15 @@ pub enum Event<'a> {
         /// The number of records that have become due, and that it keeps.
         late: u64,
     },
-    /// A log was emptied without a truncation. The flag is false if an unassigned replica was
-    /// already empty: each change of its partition deletes it again.
-    Deleted(&'a Replica, Removal, bool),
+    /// A log was emptied without a truncation.
+    Deleted {
+        /// The replica with the empty log.
+        replica: &'a Replica,
+        /// A reassignment, or a leader whose log starts after this one's end.
+        reason: Removal,
+        /// False if an unassigned replica was already empty: each change of its partition deletes it again.
+        is_change: bool,
+    },
     /// A follower assumes that its log is a prefix of its leader's. `rule` is the defect of the
     /// truncation rule that can make this assumption wrong.
     Reconciled {

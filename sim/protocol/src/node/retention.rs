@@ -120,9 +120,10 @@ impl States {
             let merges = next.start == state.start
                 && next.end - from <= (latest.end - next.end) / 4
                 && skew(next) - skew(state) < TimeMs(60_000);
-            match merges {
-                true => *state = *next,
-                false => from = state.end,
+            if merges {
+                *state = *next;
+            } else {
+                from = state.end;
             }
             merges
         });

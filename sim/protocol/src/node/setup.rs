@@ -5,7 +5,7 @@ use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
 };
 use crate::controller::{BrokerId, Controller, PartitionIndex};
-use crate::{FollowerLog, Offset, PartitionLeader, ReplicaSet, TimeMs};
+use crate::{LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs};
 
 /// Returns a controller with all brokers unfenced and all partitions created, and the broker epochs.
 /// `replica_counts` says for each partition how many of its hosts have a replica.
@@ -80,7 +80,7 @@ pub fn replicas(
 ) -> impl Iterator<Item = PartitionLeader<REPLICAS_MAX>> {
     (0..count).map(move |slot| {
         let mut state = PartitionLeader::new(config.hosts.len(), slot, CLOCK_AT_START_MS);
-        state.set_log(FollowerLog {
+        state.set_log(LogOffsets {
             log_end_offset: stored,
             high_watermark: stored,
         });

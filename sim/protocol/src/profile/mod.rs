@@ -269,9 +269,10 @@ impl Profile {
         let sends_epochs = controller.checks_members();
         match &mut controller {
             ControllerRules::Kraft(rules) => {
-                rules.shrink = match defects.contains(Defect::Kafka15021) {
-                    true => ShrinkRule::RaisesEpochIfWanted,
-                    false => ShrinkRule::KeepsEpoch,
+                rules.shrink = if defects.contains(Defect::Kafka15021) {
+                    ShrinkRule::RaisesEpochIfWanted
+                } else {
+                    ShrinkRule::KeepsEpoch
                 };
                 rules.alter_partition_version = alter_partition_version;
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);

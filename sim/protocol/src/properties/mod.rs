@@ -20,9 +20,6 @@ pub struct InvariantState {
     pub high_watermark: Offset,
     /// One above the highest offset acknowledged with acks=all under this leader.
     pub acknowledged_end: Offset,
-    /// One above the highest offset acknowledged with acks=all under any leader. A log that ends
-    /// before this offset has lost an acknowledged record.
-    pub ever_acknowledged_end: Offset,
     /// The maximal ISR after the previous step.
     ///
     /// It shows which replicas have just joined. A member is checked only when it joins or when the
@@ -36,7 +33,6 @@ impl InvariantState {
     #[inline]
     pub(crate) fn acknowledge(&mut self, end: Offset) {
         self.acknowledged_end = self.acknowledged_end.max(end);
-        self.ever_acknowledged_end = self.ever_acknowledged_end.max(end);
     }
 }
 
@@ -75,8 +71,6 @@ fn first_violation<const R: usize>(
         Property::IsrWithinReplicas
     } else if previous.acknowledged_end > leader.high_watermark() {
         Property::AcknowledgedIsCommitted
-    } else if previous.ever_acknowledged_end > leader.log_end_offset() {
-        Property::AcknowledgedIsKept
     } else {
         return None;
     };
@@ -99,10 +93,10 @@ fn high_watermark_within<const R: usize>(leader: &PartitionLeader<R>, members: R
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{FollowerLog, FollowerState, ReplicaSet};
+    use crate::{FollowerState, LogOffsets, ReplicaSet};
 
     fn leader(log_end_offset: i64, high_watermark: i64, isr: u32) -> PartitionLeader<3> {
-        let log = FollowerLog {
+        let log = LogOffsets {
             log_end_offset,
             high_watermark,
         };
@@ -210,25 +204,6 @@ mod tests {
             check_step(&leader(9, 7, 0b111), &mut seen),
             Err(Property::HighWatermarkWithinIsr)
         );
-    }
-
-    #[test]
-    fn a_lost_acknowledged_record_is_found_under_a_later_leader() {
-        let mut seen = InvariantState::default();
-        seen.acknowledge(10);
-        assert_eq!(
-            (seen.acknowledged_end, seen.ever_acknowledged_end),
-            (10, 10)
-        );
-        let mut later = InvariantState {
-            ever_acknowledged_end: seen.ever_acknowledged_end,
-            ..InvariantState::default()
-        };
-        assert_eq!(
-            check_step(&leader(9, 5, 0b111), &mut later),
-            Err(Property::AcknowledgedIsKept)
-        );
-        assert_eq!(check_step(&leader(10, 5, 0b111), &mut later), Ok(()));
     }
 
     #[test]

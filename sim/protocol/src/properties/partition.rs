@@ -4,7 +4,7 @@
 
 use smallvec::SmallVec;
 
-use crate::{FollowerLog, History, Offset, ReplicaSet, ReplicaSlot, TermId};
+use crate::{History, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TermId};
 
 /// The name of the property that [`PartitionView::incomplete_candidate`] checks. A violation is the
 /// last step before a loss, so timed runs check it only on request.
@@ -18,7 +18,7 @@ pub type RecordId = (TermId, Offset);
 pub struct ReplicaView {
     /// The last term of its log.
     pub(crate) term: TermId,
-    pub(crate) log: FollowerLog,
+    pub(crate) log: LogOffsets,
     /// Its broker accepts connections.
     pub(crate) is_serving: bool,
     /// The epoch in which it acts as the leader; `None` if it does not.

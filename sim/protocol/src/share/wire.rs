@@ -41,7 +41,7 @@ pub struct DescribedGroup {
     pub error_message: Option<String>,
 }
 
-/// The response.
+/// The offsets and lags of share groups, as the group coordinator sends them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeShareGroupOffsets {
     /// How long a quota has delayed the request; 0 if none did.
@@ -130,7 +130,9 @@ fn put_no_tags(out: &mut Vec<u8>) {
 
 fn put_array<T>(out: &mut Vec<u8>, items: &[T], mut put: impl FnMut(&mut Vec<u8>, &T)) {
     put_varint(out, items.len() as u32 + 1);
-    items.iter().for_each(|item| put(out, item));
+    for item in items {
+        put(out, item);
+    }
 }
 
 fn put_text(out: &mut Vec<u8>, text: Option<&str>) {

@@ -11,10 +11,11 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use super::partition::HW_STALL_THRESHOLD;
 use super::{Monitor, PartitionRecord, View};
 use crate::cluster::observer::BrokerChangeKind;
 use crate::cluster::spec::ClusterSpec;
-use crate::cluster::summary::{InvariantResult, InvariantViolation};
+use crate::cluster::summary::{InvariantResult, InvariantViolation, RunSummary};
 use crate::engine::{SimDuration, SimTime};
 use crate::invariant::{Invariant, Observed, StateQuantity};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -603,10 +604,19 @@ impl InvariantChecker {
     }
 
     /// Returns the results. All partitions that are due must have been evaluated.
-    fn results(&self) -> Vec<InvariantResult> {
+    fn results(&self, stats: &RunSummary, config: &Config) -> Vec<InvariantResult> {
+        let stall = SimDuration::from_millis(stats.commit_stall_max_ns / 1_000_000);
+        let outage = SimDuration::from_nanos(stats.unavailable_max_ns);
+        let lag_time_ms = config.leader.lag.time_max.as_millis();
         let results = self.checks.iter().map(|check| {
             let open = check.failing.iter().flatten().flatten();
+            let within = check.invariant.within.as_ref();
+            let within_ms = within.map_or(0, |it| it.evaluate(&|_| lag_time_ms));
+            let misses_stall = quantities(&check.invariant).any(|it| it == StateQuantity::Writable)
+                && stall > outage + HW_STALL_THRESHOLD
+                && stall.as_millis() as i64 > within_ms;
             InvariantResult {
+                unseen_stall: misses_stall.then_some(stall),
                 open: open.map(|&(since, _)| since).min(),
                 ..check.result.clone()
             }
@@ -643,7 +653,7 @@ impl Monitor {
                 (partition, Reason::Fetched(follower))
             }
             Event::Replicated(replica, _) => (replica.partition(), Reason::Replicated(id)),
-            Event::Truncated { replica, .. } | Event::Deleted(replica, ..) => {
+            Event::Truncated { replica, .. } | Event::Deleted { replica, .. } => {
                 (replica.partition(), Reason::Truncated(id))
             }
             Event::BecameLeader(replica) => (replica.partition(), Reason::BecameLeader(id)),
@@ -741,7 +751,7 @@ impl Monitor {
         self.check_due(view, now + SimDuration::from_nanos(1));
         self.invariants
             .as_ref()
-            .map_or_else(Vec::new, |it| it.results())
+            .map_or_else(Vec::new, |it| it.results(&self.stats, view.config))
     }
 }
 

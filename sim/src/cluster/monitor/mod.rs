@@ -32,7 +32,7 @@ use crate::history::change::BrokerIds;
 use crate::history::{self, Batch, Cause, DELAY_THRESHOLD, Evidence, RecordEvent, Span, Stream};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
-use crate::protocol::node::broker::Replica;
+use crate::protocol::node::Replica;
 use crate::protocol::node::{
     Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
@@ -354,6 +354,10 @@ impl Monitor {
                 if log.high_watermark < log.log_end_offset {
                     record.behind_since[replica.slot()] = now;
                 }
+                // A custom rule can stop waiting for a follower for other reasons than time.
+                if config.profile.custom.is_some() && !record.is_writable(now) {
+                    self.changed_partitions.push(replica.partition());
+                }
                 out.emit(RecordEvent::HighWatermark {
                     replica: id(replica),
                     from: Some(from),
@@ -440,7 +444,11 @@ impl Monitor {
             Event::Expired(PartitionIndex(partition), span) => {
                 out.emit(RecordEvent::Expired { partition, span })
             }
-            Event::Deleted(replica, reason, is_change) => {
+            Event::Deleted {
+                replica,
+                reason,
+                is_change,
+            } => {
                 if reason == history::Removal::Reassignment {
                     self.partitions[replica.partition()]
                         .removed

@@ -18,13 +18,13 @@ use crate::properties::Property;
 use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
-use crate::protocol::node::broker::Replica;
+use crate::protocol::node::Replica;
 use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
 use crate::protocol::profile::Defect;
-use crate::protocol::{FollowerLog, FollowerState, Offset, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
-const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
+pub(super) const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
 /// The monitor's state of one partition. The fields that each batch changes come first, in two cache lines.
 #[derive(Clone, Debug, Default)]
@@ -41,7 +41,7 @@ pub(super) struct PartitionRecord {
     /// The replica that began to lead in the highest epoch.
     pub latest: ReplicaSlot,
     /// The log of `latest` when it resigned; `None` while it leads.
-    pub final_log: Option<FollowerLog>,
+    pub final_log: Option<LogOffsets>,
     /// The leader that the controller has chosen. It may not be leading yet.
     pub leader: Option<ReplicaSlot>,
     pub leader_epoch: i32,
@@ -180,7 +180,7 @@ impl Monitor {
         &self,
         view: &View<'_>,
         partition: PartitionIndex,
-    ) -> (Host, FollowerLog) {
+    ) -> (Host, LogOffsets) {
         let record = &self.partitions[partition];
         let log = record
             .final_log
@@ -425,7 +425,7 @@ impl Monitor {
     pub(super) fn report_isr_change(
         &mut self,
         update: IsrUpdate,
-        log: FollowerLog,
+        log: LogOffsets,
         follower_state: impl Fn(ReplicaSlot) -> FollowerState,
         out: &mut Reporter<'_>,
     ) {

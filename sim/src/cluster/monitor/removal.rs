@@ -160,13 +160,13 @@ impl Monitor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::FollowerLog;
+    use crate::protocol::LogOffsets;
 
     /// The leader appends a record in the middle of each second, and checks every 5 s. Returns the second at
     /// which the follower is overdue with a lag time of 10 s.
     fn overdue_at(fetch_offset: fn(Offset) -> Offset) -> Option<Offset> {
         let leader = |log_end_offset| {
-            let log = FollowerLog {
+            let log = LogOffsets {
                 log_end_offset,
                 high_watermark: 0,
             };

@@ -28,7 +28,7 @@ impl Monitor {
                 record.last_change = (now, offset);
             }
             Event::Truncated { replica, .. }
-            | Event::Deleted(replica, ..)
+            | Event::Deleted { replica, .. }
             | Event::IsrRefused(replica, _) => self.changed_states.push(replica.partition()),
             Event::IsrChecked(replica) if replica.state().proposed_isr().is_some() => {
                 self.changed_states.push(replica.partition());

@@ -25,9 +25,9 @@ use crate::history::Stream;
 use crate::invariant::Invariant;
 use crate::protocol::client::{ProducerSettings, Stickiness};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
-pub use crate::protocol::node::ReplicationSettings;
 use crate::protocol::profile::ClientProfile;
 pub use crate::protocol::quota::ThrottleSide;
+pub use crate::protocol::settings::ReplicationSettings;
 use crate::protocol::timestamp::TimestampPolicy;
 use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 

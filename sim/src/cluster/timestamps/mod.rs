@@ -16,7 +16,7 @@ use crate::history::{Evidence, Stream};
 use crate::properties::Property;
 use crate::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use crate::protocol::controller::BrokerId;
-use crate::protocol::node::{ProduceBatch, Replica, clock_ms};
+use crate::protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
 use crate::protocol::timestamp::{
     Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, TimestampPolicy, TimestampType,
     validate,
@@ -219,7 +219,7 @@ impl Timestamps {
         now: SimTime,
         summary: &mut RunSummary,
         observer: &mut dyn Observer,
-    ) -> Result<Option<[TimeMs; 2]>, ProduceError> {
+    ) -> Result<Option<LargestTimestamp>, ProduceError> {
         let (index, producer) = (request.partition.index(), request.producer);
         let topic = self.partitions[index].topic;
         let Some(policy) = self.policies[topic] else {
@@ -242,7 +242,9 @@ impl Timestamps {
                     TimestampType::LogAppendTime => Some(clock_ms(now)),
                     TimestampType::CreateTime => self.created.iter().max().copied(),
                 };
-                Ok(largest.zip(correct).map(Into::into))
+                Ok(largest
+                    .zip(correct)
+                    .map(|(stored, correct)| LargestTimestamp { stored, correct }))
             }
             Err(error) => {
                 let records_rejected = request.records.into();

@@ -20,7 +20,7 @@ use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::BrokerEpoch;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::membership::LagLimits;
-use crate::protocol::node::broker::Replica;
+use crate::protocol::node::Replica;
 use crate::protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,
     PartitionConfig, PartitionSegments, Proposal, ReplicaIndex, fetcher_number, setup,
@@ -29,8 +29,8 @@ use crate::protocol::partition::Epochs;
 use crate::protocol::profile::Defect;
 use crate::protocol::records::Records;
 use crate::protocol::{
-    FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, ReplicaSet, TermId,
-    TimeMs, UNKNOWN_OFFSET,
+    FollowerState, LeaderSettings, LogOffsets, Offset, PartitionLeader, ReplicaSet, TermId, TimeMs,
+    UNKNOWN_OFFSET,
 };
 
 /// A replica's log and role, and the term of its last record. A term is the run of records that
@@ -425,7 +425,7 @@ fn set_isr(
         leader_epoch: 0,
         partition_epoch: 0,
         isr,
-        registrations: Default::default(),
+        broker_epochs: Default::default(),
     };
     let altered = ControllerNode::alter(
         controller,
@@ -465,7 +465,7 @@ fn initial_states(
         } = **earlier;
         *term = records.begin(TermId::EMPTY, 0, -1);
         isr = earlier.isr;
-        leader.set_log(FollowerLog {
+        leader.set_log(LogOffsets {
             log_end_offset,
             high_watermark,
         });
@@ -481,7 +481,7 @@ fn initial_states(
                     ..*leader.follower(slot)
                 },
             );
-            state.set_log(FollowerLog {
+            state.set_log(LogOffsets {
                 log_end_offset: follower.log_end_offset,
                 high_watermark: high_watermark.min(follower.log_end_offset),
             });

@@ -95,7 +95,8 @@ impl Producer {
         }
         let connection = &mut self.connections[broker];
         let timeout = self.settings.connect_timeout(connection.attempts);
-        (connection.state, connection.retry_at) = (State::Connecting, effects.now());
+        connection.state = State::Connecting;
+        connection.retry_at = effects.now();
         connection.attempts = connection.attempts.saturating_add(1);
         self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
         effects.connect(broker);
@@ -121,7 +122,8 @@ impl Producer {
         self.report_attempt(broker, effects);
         let connection = &mut self.connections[broker];
         connection.attempts = 0;
-        (connection.state, connection.deadline) = (State::CheckingApiVersions, Deadline::NONE);
+        connection.state = State::CheckingApiVersions;
+        connection.deadline = Deadline::NONE;
         self.send_without_records(RequestKind::Versions, broker, effects);
     }
 
@@ -178,7 +180,8 @@ impl Producer {
         let requests: Vec<_> = std::mem::take(&mut connection.in_flight)
             .newest_first(&self.batches)
             .collect();
-        (connection.state, connection.deadline) = (State::Closed, Deadline::NONE);
+        connection.state = State::Closed;
+        connection.deadline = Deadline::NONE;
         connection.failures = connection.failures.saturating_add(1);
         connection.retry_at =
             effects.now() + self.settings.reconnect_backoff(connection.failures.into());
@@ -194,17 +197,19 @@ impl Producer {
         }
         effects.close(broker);
         // There is no response, so there is no metadata version (0).
-        failed
-            .into_iter()
-            .for_each(|id| self.on_attempt_failed(id, error, 0, effects));
-        (self.wants_metadata, self.needs_rebuild) = (true, true);
+        for id in failed {
+            self.on_attempt_failed(id, error, 0, effects);
+        }
+        self.wants_metadata = true;
+        self.needs_rebuild = true;
     }
 
     /// Requests metadata from the least loaded broker, or waits for the backoff or for a connection.
     #[cold]
     pub(super) fn request_metadata(&mut self, effects: &mut impl ProducerEffects) {
         let now = effects.now();
-        (self.wants_metadata, self.metadata_waits) = (false, false);
+        self.wants_metadata = false;
+        self.metadata_waits = false;
         if self.refresh.is_in_flight {
             return;
         }
@@ -250,22 +255,23 @@ impl Producer {
 
     /// Drops the metadata and starts again with the bootstrap servers, which have no backoff (KIP-1102).
     fn rebootstrap(&mut self, now: SimTime) {
-        (self.metadata, self.needs_rebuild) = (0, true);
+        self.metadata = 0;
+        self.needs_rebuild = true;
         for queue in &mut self.queues.all {
-            (queue.metadata, queue.leader) = (0, NONE);
+            queue.metadata = 0;
+            queue.leader = NONE;
         }
         for connection in &mut self.connections {
-            (
-                connection.failures,
-                connection.attempts,
-                connection.retry_at,
-            ) = (0, 0, now);
+            connection.failures = 0;
+            connection.attempts = 0;
+            connection.retry_at = now;
         }
     }
 
     pub(super) fn on_api_versions(&mut self, broker: usize) {
         let connection = &mut self.connections[broker];
-        (connection.state, connection.failures) = (State::Open, 0);
+        connection.state = State::Open;
+        connection.failures = 0;
         self.needs_rebuild = true;
     }
 
@@ -274,7 +280,8 @@ impl Producer {
     pub(super) fn on_metadata(&mut self, metadata: u32, effects: &mut impl ProducerEffects) {
         self.refresh.is_in_flight = false;
         if metadata > self.metadata {
-            (self.metadata, self.needs_rebuild) = (metadata, true);
+            self.metadata = metadata;
+            self.needs_rebuild = true;
             self.refresh.unchanged_responses = 0;
         } else {
             self.refresh.unchanged_responses += 1;
@@ -303,15 +310,14 @@ impl Producer {
         metadata: u32,
         effects: &mut impl ProducerEffects,
     ) {
-        let (mut leader, queue) = (
-            effects.leader(metadata, partition),
-            &mut self.queues[partition],
-        );
+        let mut leader = effects.leader(metadata, partition);
+        let queue = &mut self.queues[partition];
         // Only a rebootstrap lets older metadata through.
         if leader.is_some_and(|leader| leader.epoch < queue.leader_epoch) {
-            match self.settings.rules.forgets_leader_epochs {
-                true => effects.leader_epoch_fell(partition),
-                false => leader = None,
+            if self.settings.rules.forgets_leader_epochs {
+                effects.leader_epoch_fell(partition);
+            } else {
+                leader = None;
             }
         }
         queue.metadata = metadata;

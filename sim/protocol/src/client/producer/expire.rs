@@ -11,9 +11,10 @@ impl Producer {
     /// Returns the time after which a batch expires. Before 2.1 only the wait in the queue counts.
     #[inline]
     fn lifetime(&self) -> SimDuration {
-        match self.settings.rules.delivery_timeout {
-            true => self.settings.delivery_timeout,
-            false => self.settings.request_timeout,
+        if self.settings.rules.delivery_timeout {
+            self.settings.delivery_timeout
+        } else {
+            self.settings.request_timeout
         }
     }
 
@@ -99,7 +100,8 @@ impl Producer {
             // Its successor has another producer id, so it does not continue the sequence numbers.
             if self.settings.enable_idempotence {
                 let queue = &mut self.queues[partition];
-                (queue.needs_new_epoch, queue.unresolved_sequence) = (true, queue.next_sequence);
+                queue.needs_new_epoch = true;
+                queue.unresolved_sequence = queue.next_sequence;
             }
         }
         self.needs_rebuild = true;
@@ -110,10 +112,8 @@ impl Producer {
         let batch = &self.batches[id];
         // An earlier attempt may have been appended.
         if self.settings.enable_idempotence && batch.attempts > 0 {
-            let (queue, end_sequence) = (
-                &mut self.queues[batch.partition],
-                sequence_after(batch.sequence, batch.records),
-            );
+            let queue = &mut self.queues[batch.partition];
+            let end_sequence = sequence_after(batch.sequence, batch.records);
             if queue.unresolved_sequence == NONE
                 || sequence_precedes(queue.unresolved_sequence, end_sequence)
             {

@@ -129,7 +129,8 @@ impl Producer {
         // The broker refused the batch although no earlier one is outstanding, so its log has a gap
         // in the sequence numbers (`TransactionManager.canRetry`).
         if is_out_of_order && batch.sequence == expected_sequence {
-            (queue.needs_new_epoch, queue.unresolved_sequence) = (true, batch.sequence);
+            queue.needs_new_epoch = true;
+            queue.unresolved_sequence = batch.sequence;
         }
         self.batches[id].may_be_stored |= !error.means_not_appended();
         self.requeue(id, effects);
@@ -154,7 +155,8 @@ impl Producer {
             part.first_record += u64::from(start);
             part.sequence = sequence_after(whole.sequence, start);
             part.is_first_of_epoch &= start == 0;
-            (part.attempts, part.is_split) = (0, true);
+            part.attempts = 0;
+            part.is_split = true;
             if start > 0 {
                 effects.created();
             }
@@ -168,8 +170,9 @@ impl Producer {
     /// Puts a failed batch back into its queue, and starts its backoff.
     fn requeue(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
         let batch = &mut self.batches[id];
-        (batch.attempts, batch.sent, batch.error) =
-            (batch.attempts.saturating_add(1), effects.now(), None);
+        batch.attempts = batch.attempts.saturating_add(1);
+        batch.sent = effects.now();
+        batch.error = None;
         let queue = &mut self.queues[batch.partition];
         queue.retry_at = effects.now() + self.settings.backoff(batch.attempts.into());
         effects.retries();
@@ -231,7 +234,8 @@ impl Producer {
         queue.acked_sequence = queue.next_sequence;
         for (position, id) in retries.into_iter().enumerate() {
             let batch = &mut self.batches[id];
-            (batch.sequence, batch.is_first_of_epoch) = (queue.next_sequence, position == 0);
+            batch.sequence = queue.next_sequence;
+            batch.is_first_of_epoch = position == 0;
             queue.next_sequence = sequence_after(queue.next_sequence, batch.records);
             if batch.may_be_stored {
                 effects.renumbered(batch);

@@ -74,13 +74,14 @@ impl PartitionQueue {
 
     /// Marks a batch as in flight. A first attempt gets its sequence number.
     #[inline]
-    pub(crate) fn mark_sent(&mut self, batch: &mut ProducerBatch, broker: usize, now: SimTime) {
+    pub(crate) fn mark_sent(&mut self, batch: &mut ProducerBatch, now: SimTime) {
         if batch.attempts == 0 {
             batch.sequence = self.next_sequence;
             batch.is_first_of_epoch = std::mem::take(&mut self.begins_epoch);
             self.next_sequence = sequence_after(self.next_sequence, batch.records);
         }
-        (batch.broker, batch.sent, batch.next_in_request) = (broker as u32, now, NONE);
+        batch.sent = now;
+        batch.next_in_request = NONE;
         self.in_flight += 1;
     }
 }

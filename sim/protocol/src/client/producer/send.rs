@@ -145,7 +145,7 @@ impl Producer {
             }
             ready.pop_front(queue);
             queue.batches.pop_front(&self.batches);
-            queue.mark_sent(&mut self.batches[id], broker, effects.now());
+            queue.mark_sent(&mut self.batches[id], effects.now());
             if first != NONE {
                 self.batches[last].next_in_request = id;
             } else {
@@ -189,6 +189,8 @@ impl Producer {
             self.resolve_sequences(partition, effects);
             self.make_ready(partition, effects);
         }
-        (0..self.connections.len()).for_each(|broker| self.send_ready(broker, effects));
+        for broker in 0..self.connections.len() {
+            self.send_ready(broker, effects);
+        }
     }
 }

@@ -47,10 +47,8 @@ impl StickyPartitioner {
         let has_leader = |partition| {
             producer.metadata > 0 && leaders.leader(producer.metadata, partition).is_some()
         };
-        let (batch_size, size) = (
-            u64::from(producer.settings.batch_size),
-            u64::from(record_bytes),
-        );
+        let batch_size = u64::from(producer.settings.batch_size);
+        let size = u64::from(record_bytes);
         let room = |partition| producer.room_in_last_batch(partition);
         let switches = self.partition == NONE
             || match self.stickiness {
@@ -65,7 +63,8 @@ impl StickyPartitioner {
             };
         if switches {
             self.partition = self.draw(producer, has_leader, below);
-            (self.since, self.bytes) = (now, 0);
+            self.since = now;
+            self.bytes = 0;
         }
         let fitting = match self.stickiness {
             _ if records == 1 => 1,

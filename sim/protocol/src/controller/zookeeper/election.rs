@@ -34,7 +34,9 @@ impl ZooKeeperController {
             cached_isr,
             ..
         } = &mut self.partitions[partition];
-        (state.recovery, *is_written, *cached_isr) = (recovery, true, None);
+        state.recovery = recovery;
+        *is_written = true;
+        *cached_isr = None;
         *is_offline &= !has_live_leader;
         let state = state.clone();
         self.log(MetadataChange::PartitionChanged(partition, state));
@@ -43,7 +45,8 @@ impl ZooKeeperController {
     /// Writes the leader and the ISR to ZooKeeper in a new leader epoch, without informing brokers.
     fn store(&mut self, partition: PartitionIndex, leader: Option<BrokerId>, isr: BrokerList) {
         let state = &mut self.partitions[partition].state;
-        (state.leader, state.isr) = (leader, isr);
+        state.leader = leader;
+        state.isr = isr;
         state.leader_epoch += 1;
         state.partition_epoch += 1;
     }

@@ -84,8 +84,11 @@ impl ZooKeeperController {
         if (removes_all || leader != state.leader) && !self.rules.removes_added_leader {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
-        isr.extend(state.isr.last().copied().filter(|_| removes_all));
-        (state.adding, state.removing) = (without(target, &original), without(&original, target));
+        if removes_all && let Some(&last) = state.isr.last() {
+            isr.push(last);
+        }
+        state.adding = without(target, &original);
+        state.removing = without(&original, target);
         state.replicas = target.iter().chain(&state.removing).copied().collect();
         let recovery = state.recovery;
         if !unneeded.is_empty() || self.waits_for_isr(partition) {

@@ -11,39 +11,39 @@ const LOGGED_PER_WRITE: u64 = 1_040;
 pub struct ControllerRules {
     /// The version of AlterPartition requests (KIP-497). `None` up to 2.6, where leaders write their
     /// ISR to ZooKeeper themselves.
-    pub alter_partition_version: Option<u8>,
+    pub(crate) alter_partition_version: Option<u8>,
     /// A request that repeats the current ISR is refused if its partition epoch is stale
     /// (KAFKA-14144).
-    pub refuses_repeated_changes: bool,
+    pub(crate) refuses_repeated_changes: bool,
     /// The last member of an ISR stays there when it dies, even if the topic allows unclean
     /// elections (1.1 on).
-    pub keeps_last_member: bool,
+    pub(crate) keeps_last_member: bool,
     /// Shutdowns and preferred elections change all partitions together (KAFKA-5642, 1.1 on).
-    pub batches_writes: bool,
+    pub(crate) batches_writes: bool,
     /// A broker with a new session counts as failed, even if the controller missed the end of the old one
     /// (KIP-380, 2.2 on).
-    pub detects_bounces: bool,
+    pub(crate) detects_bounces: bool,
     /// A new controller removes dead followers from the ISRs (2.3 on). Before, it leaves that to their
     /// leaders.
-    pub removes_dead_at_start: bool,
+    pub(crate) removes_dead_at_start: bool,
     /// A controlled shutdown looks for new leaders in the order of the ISR, not in that of the
     /// assignment (up to 0.9).
-    pub shutdown_in_isr_order: bool,
+    pub(crate) shutdown_in_isr_order: bool,
     /// A restarted broker waits until its old session has expired. From 0.9 on it exits instead,
     /// and must be started again.
-    pub waits_for_old_session: bool,
+    pub(crate) waits_for_old_session: bool,
     /// A reassignment can replace one that has not ended, and can be cancelled (KIP-455, 2.4 on).
     /// Before, it is refused.
-    pub replaces_reassignments: bool,
+    pub(crate) replaces_reassignments: bool,
     /// A reassignment can name brokers that are not live (KAFKA-4214, 0.10.1 to 2.3).
-    pub assigns_dead_brokers: bool,
+    pub(crate) assigns_dead_brokers: bool,
     /// Cancelling or replacing a reassignment can remove the leader or the whole ISR (KAFKA-14424).
-    pub removes_added_leader: bool,
+    pub(crate) removes_added_leader: bool,
     /// An operator can request an unclean election (KIP-460, 2.4 on).
-    pub elects_uncleanly_on_request: bool,
+    pub(crate) elects_uncleanly_on_request: bool,
     /// The automatic preferred election skips a replica that is not in the controller's cached ISR
     /// (2.6 on). From 2.7 on the controller writes the ISRs itself, so its cache is current.
-    pub balances_by_cached_isr: bool,
+    pub(crate) balances_by_cached_isr: bool,
 }
 
 impl ControllerRules {
@@ -73,6 +73,7 @@ impl ControllerRules {
             shutdown_in_isr_order: version < 10,
             waits_for_old_session: version < 9,
             replaces_reassignments: version >= 204,
+            // Two numbers cannot tell 0.10.1 from 0.10.0, so the table of versions sets it there.
             assigns_dead_brokers: matches!(version, 11..=203),
             removes_added_leader: version >= 204,
             elects_uncleanly_on_request: version >= 204,

@@ -1,10 +1,10 @@
 //! The periodic retention check (`LogManager.cleanupLogs`).
 
 use super::{Broker, BrokerTimer, Replica};
-use crate::node::{Context, Event, ProduceBatch, clock_ms};
+use crate::Offset;
+use crate::node::{Context, Event, LargestTimestamp, ProduceBatch, clock_ms};
 use crate::time::{SimDuration, SimTime};
 use crate::timestamp::NO_TIMESTAMP;
-use crate::{Offset, TimeMs};
 
 /// The time from loading the logs to the first check (`log.initial.task.delay.ms`).
 pub(super) const FIRST_CHECK_DELAY: SimDuration = SimDuration::from_secs(30);
@@ -25,9 +25,10 @@ impl Broker {
                 continue;
             };
             let (old, now, records) = (replica.log_start, cx.clock(), &cx.arena.records);
-            let clock = match cx.config.profile.has_time_index {
-                true => cx.effects.wall_clock(),
-                false => now,
+            let clock = if cx.config.profile.has_time_index {
+                cx.effects.wall_clock()
+            } else {
+                now
             };
             let start = (segments.actual).start_after_check(replica, old, clock, now, records);
             if replica.state.is_leading() {
@@ -54,19 +55,21 @@ impl Replica {
     pub(super) fn extend_segments(
         &self,
         batch: &ProduceBatch,
-        times: Option<[TimeMs; 2]>,
+        times: Option<LargestTimestamp>,
         cx: &mut Context<'_>,
     ) {
         let Some(segments) = cx.arena.segments.get_mut(&self.partition) else {
             return;
         };
-        let times = match cx.config.profile.has_time_index {
-            true => times.unwrap_or([clock_ms(batch.created); 2]),
-            false => [NO_TIMESTAMP; 2],
+        let (stored, correct) = match times {
+            _ if !cx.config.profile.has_time_index => (NO_TIMESTAMP, NO_TIMESTAMP),
+            Some(times) => (times.stored, times.correct),
+            None => (clock_ms(batch.created), clock_ms(batch.created)),
         };
-        let both = std::iter::once(&mut segments.actual).chain(&mut segments.ideal);
-        for (segments, timestamp) in both.zip(times) {
-            segments.append(self, batch, timestamp, clock_ms(cx.now), &cx.arena.records);
+        let (now, records) = (clock_ms(cx.now), &cx.arena.records);
+        segments.actual.append(self, batch, stored, now, records);
+        if let Some(ideal) = &mut segments.ideal {
+            ideal.append(self, batch, correct, now, records);
         }
     }
 

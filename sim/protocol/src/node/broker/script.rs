@@ -5,7 +5,7 @@
 use super::Broker;
 use crate::controller::BrokerId;
 use crate::node::{Context, ReplicaIndex};
-use crate::{FollowerLog, FollowerState, ReplicaSlot, TimeMs};
+use crate::{FollowerState, LogOffsets, ReplicaSlot, TimeMs};
 
 impl Broker {
     /// Moves the start of a leader's log to its high watermark (DeleteRecords). Its followers learn
@@ -38,7 +38,7 @@ impl Broker {
             replica.checkpoint = 0;
             // A process reads the checkpoint when the replica gets its first role.
             if !replica.has_role() {
-                replica.state.set_log(FollowerLog {
+                replica.state.set_log(LogOffsets {
                     high_watermark: 0,
                     ..replica.log()
                 });
@@ -72,9 +72,9 @@ impl Broker {
             .then_some((index, slot))
         });
         let followed: Vec<_> = followed.collect();
-        followed
-            .iter()
-            .for_each(|&(index, _)| self.activate_readers(index, cx));
+        for &(index, _) in &followed {
+            self.activate_readers(index, cx);
+        }
         followed
     }
 

@@ -1,17 +1,17 @@
-//! The offsets of a follower's log.
+//! The offsets of a replica's log.
 
 use super::types::Offset;
 
 /// The log end offset and the high watermark of one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
-pub struct FollowerLog {
+pub struct LogOffsets {
     /// Next offset to be written, which is also the next offset to be fetched.
     pub log_end_offset: Offset,
     /// A follower takes it from the leader's fetch responses.
     pub high_watermark: Offset,
 }
 
-impl FollowerLog {
+impl LogOffsets {
     /// Appends the records of a fetch response; `records` is their number. The high watermark
     /// becomes the smaller of the leader's and the log end offset, so it can fall. Follows
     /// `ReplicaFetcherThread.processPartitionData`.
@@ -34,11 +34,11 @@ mod tests {
 
     #[test]
     fn high_watermark_is_capped_by_the_log_and_follows_the_leader_down() {
-        let mut log = FollowerLog::default();
+        let mut log = LogOffsets::default();
         log.append(5, 9);
         assert_eq!(
             log,
-            FollowerLog {
+            LogOffsets {
                 log_end_offset: 5,
                 high_watermark: 5
             }
@@ -51,7 +51,7 @@ mod tests {
         log.truncate_to(4);
         assert_eq!(
             log,
-            FollowerLog {
+            LogOffsets {
                 log_end_offset: 4,
                 high_watermark: 4
             }
