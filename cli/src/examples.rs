@@ -6,12 +6,11 @@ use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, PANIC};
 use isrlab_runner::shrink::{checks, shrink};
-use isrlab_runner::{CheckKind, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckKind, Control, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{Layer, Scenario};
 
 use crate::interrupt;
-use crate::shrink::{story_of, unjudged};
 
 /// The end of the name of an example as it was drawn.
 pub(crate) const FOUND: &str = ".found.toml";
@@ -23,10 +22,11 @@ pub(crate) const FOUND: &str = ".found.toml";
 pub(crate) fn save(
     results: &mut Results,
     folder: &mut Folder,
-    shrinks: bool,
+
     note: &(dyn Fn(&str) + Sync),
 ) -> Result<(), RunError> {
-    let (shrinks, plan) = (shrinks && results.is_complete(), &results.plan);
+    let plan = &results.plan;
+    let shrinks = !plan.no_shrink && results.is_complete();
     let Some(examples) = results.search.as_mut().map(|search| &mut search.examples) else {
         return Ok(());
     };
@@ -48,7 +48,9 @@ pub(crate) fn save(
             .entry(stem.clone())
             .and_modify(|count| *count += 1)
             .or_insert(1);
-        stem.extend((count > 1).then(|| format!("-{count}")));
+        if count > 1 {
+            stem += &format!("-{count}");
+        }
         let text = with_story(plan, example).unwrap_or_else(|_| text.clone());
         let name = stem + FOUND;
         folder.write(
@@ -72,14 +74,15 @@ pub(crate) fn save(
         plan.threads,
         if shrinks { examples.len() } else { 0 },
         |index| {
-            let (example, file) = (&examples[index], &examples[index].files[0]);
+            let example = &examples[index];
+            let file = &examples[index].files[0];
             note(&format!("shrinking {file}"));
             let shrunk = load(plan, example).and_then(|it| {
                 shrink(
                     &it,
                     &it.profiles()[0],
                     &example.finding,
-                    &interrupt::catch(),
+                    Control::without_progress(&interrupt::catch()),
                 )
             });
             let shrunk =
@@ -91,10 +94,10 @@ pub(crate) fn save(
         let Some(shrunk) = shrunk else { continue };
         let [name, page] = [".toml", ".story.md"].map(|end| example.files[0].replace(FOUND, end));
         folder.add(&page)?;
-        write_shrunk(&shrunk, story_of(&shrunk)?, &folder.add(&name)?, false)?;
+        write_shrunk(&shrunk, &folder.add(&name)?, false)?;
         example.files.insert(0, name);
-        (example.other_seeds, example.fails_without_faults) =
-            (shrunk.other_seeds, shrunk.fails_without_faults);
+        example.other_seeds = shrunk.other_seeds;
+        example.fails_without_faults = shrunk.fails_without_faults;
     }
     Ok(())
 }
@@ -109,7 +112,7 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
         plan.scenario.inputs().to_vec(),
         &[],
     )
-    .map_err(|error| RunError::refused(error.to_string()))
+    .map_err(RunError::refused)
 }
 
 /// Runs an example again, and returns its text with the story as `about`.
@@ -121,8 +124,7 @@ fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
         profile,
         &example.finding,
         &checks(&scenario, profile)?,
-        false,
-        unjudged,
+        example.fails_without_faults,
     )?;
     let file = ScenarioFile {
         about: Some(story.text()),

@@ -7,7 +7,7 @@ use clap::builder::NonEmptyStringValueParser;
 use isrlab_kafka::logs::Period;
 use isrlab_reports::table::{RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
-use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Manifest, REPORT_FILE, RUN_PREFIX};
+use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
 use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord};
 use isrlab_scenarios::{ByDefault, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
@@ -79,14 +79,17 @@ impl ReproduceArgs {
         let scenario = scenario::apply(written, &input.with_seed_as_key(), ByDefault::First)?;
         scenario::print_notes(&scenario, &[]);
         let mut plan = Plan::replay(scenario, &self.scenario);
-        (plan.kind, plan.seeds.count, plan.strict) =
-            (FolderKind::Reproduce, self.repeat, self.strict);
+        plan.kind = CommandKind::Reproduce;
+        plan.seeds.count = self.repeat;
+        plan.strict = self.strict;
         let options = &mut plan.real_options;
         options.push(("--kafka", self.kafka.clone()));
         for path in &self.classpath {
             options.push(("--classpath", path.display().to_string()));
         }
-        options.extend((self.repeat > 1).then(|| ("--repeat", self.repeat.to_string())));
+        if self.repeat > 1 {
+            options.push(("--repeat", self.repeat.to_string()));
+        }
         Ok((plan, build))
     }
 
@@ -96,7 +99,7 @@ impl ReproduceArgs {
         let patched = if real.is_patched { "-patched" } else { "" };
         default.push(format!("-{}{patched}", real.kafka));
         let path = self.out.clone().unwrap_or(default.into());
-        paths::check_folder(&path)?;
+        paths::check_output(&path)?;
         let mut folder =
             Folder::claim(&path, Manifest::of(plan), self.force || self.out.is_none())?;
         let text = plan.scenario.merged_text().map_err(RunError::refused)?;
@@ -177,6 +180,7 @@ fn repeat(
     run_in: impl Fn(&Path) -> real::Result<(RunRecord, RealRun)>,
 ) -> Result<(Results, Option<RealRun>), Error> {
     let (mut records, mut worst) = (Vec::new(), None);
+    let mut failed_run = None;
     for number in 1..=args.repeat {
         if args.repeat > 1 {
             args.output
@@ -189,19 +193,24 @@ fn repeat(
             // The results are incomplete, but the violations of earlier runs still count.
             Err(error) => {
                 output::error(&error.to_string());
+                failed_run = Some(number);
                 break;
             }
         };
         let outcome = record.outcome(plan.strict);
         if real.outcomes.iter().all(|earlier| outcome > *earlier) {
-            (worst, real.compared_run) = (Some(run), number);
+            worst = Some(run);
+            real.compared_run = number;
         }
         real.outcomes.push(outcome);
         records.push(record);
     }
     let mut tables = RunTables::create(folder, plan, None)?;
     let records = records.into_iter().map(|it| tables.add(&it).map(|()| it));
-    let results = Results::of(plan, records)?;
+    let mut results = Results::of(plan, records)?;
+    if let Some(number) = failed_run {
+        results.explain_missing_runs(&format!("the harness failed in run {number}"));
+    }
     tables.commit()?;
     write_checks(folder, &results)?;
     Ok((results, worst))

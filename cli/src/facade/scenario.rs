@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use isrlab_runner::{Control, Plan, cores, parallel, run, run_unobserved};
+use isrlab_runner::{Control, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes};
 use isrlab_sim::cluster::Observer;
@@ -183,7 +183,7 @@ impl Scenario {
         let run = run(
             &plan.prepare(0)?,
             plan.seeds.first,
-            true,
+            Sampling::Always,
             observer,
             &mut |_| true,
         )?;
@@ -211,10 +211,7 @@ impl Scenario {
 }
 
 fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
-    plan.check(Control {
-        stop: &AtomicBool::new(false),
-        progress: &|_| (),
-    })?;
+    plan.check(Control::without_progress(&AtomicBool::new(false)))?;
     let records = parallel(plan.threads, plan.runs(), |number| {
         let (cell, seed) = plan.run(number);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)

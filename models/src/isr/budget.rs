@@ -51,13 +51,20 @@ impl<'a> Budget<'a> {
 
     /// Searches a model with stateright, in the time that is left.
     pub(crate) fn search(&self, model: &impl Describe) -> Report {
-        let timeout =
-            (self.limits.timeout).map(|total| total.saturating_sub(self.started.elapsed()));
+        let timeout = self
+            .limits
+            .timeout
+            .map(|total| total.saturating_sub(self.started.elapsed()));
         let limits = Limits {
             timeout,
             ..self.limits.clone()
         };
         check(model, &limits, &mut |states| self.report(states))
+    }
+
+    /// Returns the largest number of states that a phase has reported as progress.
+    pub(crate) fn visited(&self) -> u64 {
+        self.visited.map_or(0, |visited| visited.load(Relaxed))
     }
 
     fn report(&self, states: u64) {

@@ -7,11 +7,11 @@ use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::IsrProfile::{self, *};
 use itertools::Itertools;
 
-use super::measure::Measure;
+use super::counter::Counter;
 use super::setting::{Setting, Start};
 use crate::check::Results;
-use crate::check::summary::{enforced, listed, passing, profiles_with};
-use crate::parameter::counted;
+use crate::check::summary::{enforced, passing, profiles_with};
+use crate::text::{counted, listed};
 
 /// Returns the Kafka versions with a rule, short enough for the title of a column.
 pub(super) fn origin(isr_profile: IsrProfile) -> &'static str {
@@ -26,18 +26,18 @@ pub(super) fn origin(isr_profile: IsrProfile) -> &'static str {
 }
 
 pub(super) fn summarize(results: &mut Results) {
-    let rules = |measure: Measure, verdict| {
+    let rules = |counter: Counter, verdict| {
         let sentence = results
             .sentences
             .iter()
-            .find(|it| it.property == measure.name());
+            .find(|it| it.property == counter.name());
         sentence.map_or(Vec::new(), |it| it.profiles_with(verdict))
     };
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
     if results.survey
-        && rules(Measure::StaysInIsr, Verdict::Violated).contains(&Pre4485.name())
-        && rules(Measure::StaysInIsr, Verdict::Holds).contains(&Post4485.name())
+        && rules(Counter::StaysInIsr, Verdict::Violated).contains(&Pre4485.name())
+        && rules(Counter::StaysInIsr, Verdict::Holds).contains(&Post4485.name())
     {
         lines.push("The fix works: pre-4485 removes a follower that keeps up, and post-4485, as merged, does not.".to_owned());
         violating.retain(|rule| *rule != Pre4485.name());
@@ -47,8 +47,8 @@ pub(super) fn summarize(results: &mut Results) {
         lines.extend(passing(results));
     } else if results.reports.iter().all(|it| it.is_complete()) {
         let [g1, g2, at_removal] =
-            [Measure::G1, Measure::G2, Measure::G2AtRemoval].map(|measure| {
-                match rules(measure, Verdict::Holds) {
+            [Counter::G1, Counter::G2, Counter::G2AtRemoval].map(|counter| {
+                match rules(counter, Verdict::Holds) {
                     holding if holding.is_empty() => "none".to_owned(),
                     holding if holding.len() == results.origins.len() => "each profile".to_owned(),
                     holding => listed(&holding, "and"),
@@ -64,16 +64,16 @@ fn failures(results: &Results, rule: &str) -> String {
     let violated =
         enforced(results).filter(|it| it.profiles_with(Verdict::Violated).contains(&rule));
     let phrases = violated.map(|sentence| {
-        match Measure::ALL
+        match Counter::ALL
             .iter()
             .find(|it| it.name() == sentence.property)
         {
-            Some(Measure::StaysInIsr) => "remove a follower that keeps up".to_owned(),
-            Some(Measure::LeavesIsr) => "keep a stopped follower in the ISR forever".to_owned(),
-            Some(Measure::RejoinsIsr) => {
+            Some(Counter::StaysInIsr) => "remove a follower that keeps up".to_owned(),
+            Some(Counter::LeavesIsr) => "keep a stopped follower in the ISR forever".to_owned(),
+            Some(Counter::RejoinsIsr) => {
                 "keep a recovered follower out of the ISR forever".to_owned()
             }
-            Some(Measure::NoFlapping) => "flap without end".to_owned(),
+            Some(Counter::NoFlapping) => "flap without end".to_owned(),
             _ => format!("violate {}", sentence.property),
         }
     });
@@ -94,7 +94,17 @@ pub(super) fn warnings(
             setting.subject()
         ))
     });
-    let mut lines = skipped.unique().collect_vec();
+    let has_two = settings.iter().any(|it| it.followers == 2);
+    let too_few = settings
+        .iter()
+        .filter(|it| !has_two && it.custom.as_ref().is_some_and(|own| own.followers == 2))
+        .map(|setting| {
+            format!(
+                "Warning: {} counts replicas, so 1 follower may leave a clause untested. Use --followers 2.",
+                setting.subject()
+            )
+        });
+    let mut lines = skipped.chain(too_few).unique().collect_vec();
     let reasons = results.reports.iter().map(|report| report.stopped);
     let stopped = settings
         .iter()
@@ -112,7 +122,8 @@ pub(super) fn warnings(
         };
         lines.push(format!(
             "Not finished: {subjects}.{limit} A search gets smaller with constants that are small multiples of each \
-             other (--set rule.PARAMETER=VALUE), --writes 1, --start established or --followers 1."
+             other (--set rule.PARAMETER=VALUE). The options --writes 1, --start established and --followers 1 \
+             also help, but can hide violations."
         ));
     }
     lines
@@ -144,9 +155,10 @@ pub(super) fn scope(settings: &[Setting]) -> Vec<String> {
             .filter(|it| it.1.contains(sentence))
             .map(|it| &*it.0)
             .collect_vec();
-        match about.len() == subjects.len() {
-            true => sentence.clone(),
-            false => format!("For {}: {sentence}", listed(&about, "and")),
+        if about.len() == subjects.len() {
+            sentence.clone()
+        } else {
+            format!("For {}: {sentence}", listed(&about, "and"))
         }
     }))
 }
@@ -154,10 +166,7 @@ pub(super) fn scope(settings: &[Setting]) -> Vec<String> {
 /// Describes the settings of one rule or invariant.
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
     let setting = settings[0];
-    let records = |batches: u8| match setting.records(batches) {
-        0 => "0 records".to_owned(),
-        count => counted(&[(u32::try_from(count).unwrap_or(u32::MAX), "record")]),
-    };
+    let records = |batches: u8| counted(setting.records(batches), "record");
     let reads = setting.reads.map_or("to the log end".to_owned(), |it| {
         format!("up to {}", records(it.records))
     });
@@ -206,7 +215,12 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
             .is_some_and(|it| it.reads(quantity.name()))
     };
     let leader = setting.leader();
+    let rule = setting.custom.as_deref().and_then(|it| it.rule.as_ref());
+    let sets_waits = rule.is_some_and(|(table, _)| table.high_watermark_waits.is_some());
     let notes = [
+        sets_waits.then(|| {
+            "No guarantee requires commits, so high.watermark.waits may block writes forever.".to_owned()
+        }),
         setting.reads.map(|it| {
             format!(
                 "The producer waits while a follower lacks {}.",

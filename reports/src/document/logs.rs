@@ -11,7 +11,7 @@ use isrlab_kafka::logs::{
 use itertools::Itertools;
 use serde_json::json;
 
-use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty};
+use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::figure::observed;
 use crate::human::{count, counted, duration, listed, plural};
 
@@ -95,16 +95,16 @@ impl<'a> View<'a> {
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
         ];
         let brokers = (history.brokers.iter())
-            .map(|change| json!({ "time_ms": change.at, "broker": change.broker, "change": change.kind.name() }));
+            .map(|change| json!({ "time_ms": change.time_ms, "broker": change.broker, "change": change.kind.name() }));
         Document {
             kind: "logs",
             name: "logs".to_owned(),
             title: String::new(),
             scope: scope.join(", "),
             verdict: Verdict {
-                status: Status::Unmarked,
+                mark: Mark::Unmarked,
                 headline: self.headline(),
-                findings: self.findings(),
+                remarks: self.remarks(),
             },
             sections: non_empty(sections),
             data: json!({
@@ -174,18 +174,19 @@ impl<'a> View<'a> {
     }
 
     /// Returns the sentences that qualify the headline.
-    fn findings(&self) -> Vec<String> {
+    fn remarks(&self) -> Vec<String> {
         let Logs {
             input,
             history,
             truncations,
         } = self.logs;
-        let (counts, mut findings) = (self.summary.isr_changes, Vec::new());
+        let counts = self.summary.isr_changes;
+        let mut remarks = Vec::new();
         let largest = truncations
             .iter()
             .filter_map(|it| Some((it.records?, it)))
             .max_by_key(|(records, _)| *records);
-        findings.extend(largest.map(|(records, it)| {
+        remarks.extend(largest.map(|(records, it)| {
             let records = counted(records, "record");
             format!(
                 "The largest known truncation removed {records} of {} on broker {}.",
@@ -194,7 +195,9 @@ impl<'a> View<'a> {
             )
         }));
         let mut add = |total: usize, one: &str, many: &str, rest: &str| {
-            findings.extend((total > 0).then(|| format!("{} {rest}", plural(total, one, many))));
+            if total > 0 {
+                remarks.push(format!("{} {rest}", plural(total, one, many)));
+            }
         };
         let below = truncations.iter().filter(|it| it.high_watermark.is_some());
         add(
@@ -259,17 +262,17 @@ impl<'a> View<'a> {
             "no date and time.",
         );
         if partitions.iter().any(|it| it.leader_epoch.is_none()) {
-            findings.push(
+            remarks.push(
                 "The leader epochs of some partitions are missing. They are in state-change.log."
                     .to_owned(),
             );
         }
-        findings.push(format!(
+        remarks.push(format!(
             "Not understood: {} of {}.",
             count(input.lines_not_understood),
             counted(input.lines, "line")
         ));
-        findings
+        remarks
     }
 
     /// Formats a time. It has no date if the logs are of one day.
@@ -468,9 +471,9 @@ impl<'a> View<'a> {
                     let earlier = earlier
                         .iter()
                         .map(|(kind, times)| format!("{kind} {times}× earlier"));
-                    let last = last
-                        .iter()
-                        .map(|change| format!("{}\u{a0}{}", change.kind, self.time(change.at)));
+                    let last = last.iter().map(|change| {
+                        format!("{}\u{a0}{}", change.kind, self.time(change.time_ms))
+                    });
                     earlier.chain(last).join(", ")
                 });
         })
@@ -551,17 +554,21 @@ impl<'a> View<'a> {
             count(group.count),
             group.level.unwrap_or("without a level")
         )];
-        parts.extend(group.is_malformed.then(|| "not understood".to_owned()));
-        parts.extend(group.is_mixed.then(|| "with various wordings".to_owned()));
+        if group.is_malformed {
+            parts.push("not understood".to_owned());
+        }
+        if group.is_mixed {
+            parts.push("with various wordings".to_owned());
+        }
         parts.extend(group.period.map(|period| self.period(Some(period))));
-        parts.extend(
-            (!group.brokers.is_empty()).then(|| format!("logged by {}", listed(&group.brokers))),
-        );
+        if !group.brokers.is_empty() {
+            parts.push(format!("logged by {}", listed(&group.brokers)));
+        }
         parts.push(group.location.clone());
         let quotes = [group.text.clone()]
             .into_iter()
             .chain(group.exception.clone());
-        Item::new(Status::Unmarked, parts.join(", "), quotes.collect())
+        Item::new(Mark::Unmarked, parts.join(", "), quotes.collect())
     }
 }
 

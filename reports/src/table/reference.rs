@@ -1,6 +1,6 @@
 //! The reference page of tables, metrics and events, generated from their definitions.
 
-use isrlab_runner::SHARES;
+use isrlab_runner::PROPORTIONS;
 use isrlab_scenarios::markdown::{code, table};
 use isrlab_sim::cluster::METRICS;
 use itertools::Itertools;
@@ -61,7 +61,7 @@ pub fn output_reference() -> String {
         Table::of::<CellRow>(),
     ];
     page.extend(tables(|_| true).into_iter().chain(results).map(section));
-    let shares = SHARES.iter().map(|it| [code(it.name), it.doc.into()]);
+    let shares = PROPORTIONS.iter().map(|it| [code(it.name), it.doc.into()]);
     page += &table(["share", "runs in which"], shares);
     page + METRICS_INTRODUCTION + &metrics() + EVENTS_INTRODUCTION + &events() + TRACES
 }

@@ -57,6 +57,8 @@ struct OverviewRow {
     produce_wait_mean_ms: Option<Millis>,
     /// Waits of the records offered in the interval.
     produce_wait_max_ms: Option<Millis>,
+    /// Offered records that still wait at the end. If any do, both waits are lower bounds.
+    records_pending: u64,
     /// The highest number of such partitions.
     under_replicated_partitions: u32,
     /// The highest number of such partitions.
@@ -174,7 +176,7 @@ struct TimestampRow<'a> {
     /// The topic's timestamp rules, `message.timestamp.type` and limits.
     policy: &'a str,
     /// When the record was created, by a correct clock.
-    made_ms: i64,
+    created_ms: i64,
     /// The time on the leader's clock.
     broker_clock_ms: i64,
     /// The timestamp that the producer sent.
@@ -379,7 +381,7 @@ fn write_timestamps(
             place,
             offset: stored.map(|it| it.base_offset + index as i64),
             policy,
-            made_ms: check.created[index].as_millis(),
+            created_ms: check.created[index].as_millis(),
             broker_clock_ms: check.broker_clock.as_millis(),
             sent_ms: if_set(record.timestamp),
             stored_ms: stored.and_then(|it| if_set(it.timestamp(record))),
@@ -408,6 +410,7 @@ pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), Ru
             records_read: it.read,
             produce_wait_mean_ms: it.wait_mean().map(|wait| Millis(wait.as_nanos())),
             produce_wait_max_ms: it.wait_mean().map(|_| Millis(it.wait_max.as_nanos())),
+            records_pending: it.pending,
             under_replicated_partitions: it.partitions.under_replicated,
             offline_partitions: it.partitions.offline,
             unavailable_partitions: it.partitions.unavailable,
@@ -421,7 +424,7 @@ pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), Ru
             brokers: incident
                 .events
                 .iter()
-                .map(|it| it.1)
+                .map(|it| it.broker)
                 .sorted()
                 .dedup()
                 .join(";"),

@@ -34,7 +34,7 @@ pub(super) fn thin(cell: &Cell, limits: &Fuzz) -> Result<(Cell, Vec<usize>), Str
     let mut keeps_all = !spec.invariants.is_empty() || !spec.lag.mirrors.is_empty();
     for expectation in cell.scenario.expectations() {
         keeps_all |= needs_all_partitions(expectation, &spec)
-            .ok_or_else(|| format!("\"{}\" depends on the load", expectation.that()))?;
+            .ok_or_else(|| format!("\"{}\" depends on the load", expectation.sentence()))?;
     }
     let indexes = drop_partitions(&mut spec, keeps_all);
     lower_rates(&mut spec);
@@ -116,10 +116,15 @@ fn needs_all_partitions(expectation: &Expectation, spec: &ClusterSpec) -> Option
 /// Keeps the partitions that a client or fault names, and those that give a broker a new slot in their topic.
 fn drop_partitions(spec: &mut ClusterSpec, keeps_all: bool) -> Vec<usize> {
     let mut named = BTreeSet::new();
-    visit_named(spec, |topic, number| named.extend([(topic, *number)]));
-    let (mut numbers, mut indexes, mut original) = (BTreeMap::new(), Vec::new(), 0..);
+    visit_named(spec, |topic, number| {
+        named.insert((topic, *number));
+    });
+    let mut numbers = BTreeMap::new();
+    let mut indexes = Vec::new();
+    let mut original = 0..;
     for (index, topic) in spec.topics.iter_mut().enumerate() {
-        let (all, mut slots) = (std::mem::take(&mut topic.partitions), BTreeSet::new());
+        let all = std::mem::take(&mut topic.partitions);
+        let mut slots = BTreeSet::new();
         let records = topic.storage.records.div_ceil(all.len() as u64);
         for ((number, partition), original) in (0..).zip(all).zip(&mut original) {
             let (known, ids) = (slots.len(), &partition.replicas);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use isrlab_sim::cluster::spec::FaultSpec;
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Cause;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::properties::Property;
@@ -42,7 +43,9 @@ impl OwnRule {
 
     /// Whether the profile has a rule with this name. Its parameters may have other values.
     pub(crate) fn is_in(&self, profile: &Profile) -> bool {
-        (profile.custom_rule()).is_some_and(|rule| rule.name() == self.rule.name())
+        profile
+            .custom_rule()
+            .is_some_and(|rule| rule.name() == self.rule.name())
     }
 }
 
@@ -71,7 +74,29 @@ pub(crate) fn rule(
     at: &Location,
     faults: &[FaultSpec],
 ) -> Result<OwnRule, Problem> {
-    check_parameter_names(&table.parameters, at.entry("parameters"))?;
+    let parameters = at.entry("parameters");
+    check_parameter_names(&table.parameters, parameters)?;
+    parse_rule(table, at, faults).map_err(|problem| {
+        // An override is at fault if the rule is valid with a value of the other type.
+        let of_override = table.parameters.iter().find_map(|(name, value)| {
+            let (other, message) = match value {
+                Parameter::Number(_) => (
+                    Parameter::Duration(SimDuration::from_secs(1)),
+                    "needs a unit, as in 500ms",
+                ),
+                Parameter::Duration(_) => (Parameter::Number(1), "must be a number without a unit"),
+            };
+            let mut changed = table.clone();
+            changed.parameters.insert(name.clone(), other);
+            let entry = parameters.entry(name);
+            (!entry.override_spans().is_empty() && parse_rule(&changed, at, faults).is_ok())
+                .then(|| entry.problem(message))
+        });
+        of_override.unwrap_or(problem)
+    })
+}
+
+fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result<OwnRule, Problem> {
     let mut clauses = [const { None }; Clause::ALL.len()];
     for (clause, parsed) in Clause::ALL.into_iter().zip(&mut clauses) {
         let (Some(text), at) = (table.clause(clause), at.entry(clause.name())) else {
@@ -135,7 +160,9 @@ pub(crate) fn invariants(
     let state = |quantity: StateQuantity| (quantity.to_string(), Observed::State(quantity));
     let invariants = parent.zip("invariant", tables).map(|(table, at)| {
         claim_name(&mut claimed, &table.name, "invariant", at)?;
-        let mut built_in = (Property::ALL.iter().map(|property| property.name()))
+        let mut built_in = Property::ALL
+            .iter()
+            .map(|property| property.name())
             .chain(Cause::all().map(Cause::name))
             .chain(["expectation"]);
         if built_in.any(|name| name == table.name) {
@@ -145,7 +172,9 @@ pub(crate) fn invariants(
             );
             return at.refuse("name", message, "a unique name");
         }
-        let faults = (faults.iter().enumerate())
+        let faults = faults
+            .iter()
+            .enumerate()
             .map(|(index, fault)| (format!("fault(\"{}\")", fault.name), Observed::Fault(index)));
         let all = names(
             parameters,
@@ -227,7 +256,9 @@ pub(super) fn profiles(
             );
             // A similar version number is another release, and not a correction.
             let similar = did_you_mean(name, known).filter(|_| !name.starts_with("kafka-"));
-            (at.element(index).problem(message).accepted(PROFILE_NAMES))
+            at.element(index)
+                .problem(message)
+                .accepted(PROFILE_NAMES)
                 .help(similar.unwrap_or_else(|| error.to_string()))
         })
     });

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::event::{Event, NodeId, ShareEvent};
 use super::machine::Machine;
-use super::monitor::{Monitor, Reporter};
+use super::monitor::{Monitor, Reporter, View};
 use super::network::{Envelope, MessageId, Network, Peer};
 use super::observer::{self, Observer};
 use super::timestamps::Timestamps;
@@ -15,7 +15,7 @@ use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
-    Effects, Generation, Message, ProduceBatch, Proposal, Timer,
+    Effects, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
 
@@ -51,6 +51,22 @@ impl Environment {
             environment: self,
             zookeeper: None,
             observer,
+        }
+    }
+
+    /// Returns read access to the brokers and their environment.
+    pub(super) fn view<'a>(
+        &'a self,
+        config: &'a Config,
+        arena: &'a node::Arena,
+        brokers: &'a [node::Broker],
+    ) -> View<'a> {
+        View {
+            config,
+            history: &arena.records.history,
+            brokers,
+            machines: &self.machines,
+            network: &self.network,
         }
     }
 
@@ -92,10 +108,8 @@ impl Environment {
     /// Reports a message that bypasses the network. It is sent and arrives now.
     pub(crate) fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
         if self.monitor.interest.messages {
-            let (message, departs) = (
-                self.network.describe_as(u32::MAX, envelope),
-                self.scheduler.now(),
-            );
+            let message = self.network.describe_as(u32::MAX, envelope);
+            let departs = self.scheduler.now();
             observer.emit(departs, observer::Event::MessageSent { message, departs });
             observer.emit(
                 departs,
@@ -202,14 +216,12 @@ impl NodeEffects<'_> {
     /// Passes an event to the monitor, and applies its effect on the environment.
     #[inline(never)]
     fn report(&mut self, event: &node::Event<'_>) {
-        let (
-            now,
-            Environment {
-                monitor,
-                timestamps,
-                ..
-            },
-        ) = (self.now(), &mut *self.environment);
+        let now = self.now();
+        let Environment {
+            monitor,
+            timestamps,
+            ..
+        } = &mut *self.environment;
         let broker = if let NodeId::Broker(broker) = self.node {
             broker
         } else {
@@ -401,7 +413,7 @@ impl Effects for NodeEffects<'_> {
         &mut self,
         batch: &ProduceBatch,
         base: Offset,
-    ) -> Result<Option<[TimeMs; 2]>, ProduceError> {
+    ) -> Result<Option<LargestTimestamp>, ProduceError> {
         let (broker, now) = (self.broker(), self.now());
         let Environment {
             timestamps: Some(timestamps),

@@ -228,9 +228,10 @@ impl ProducerSettings {
             ("reconnect.backoff.ms", self.reconnect_backoff.as_nanos()),
         ];
         // librdkafka only requires `message.timeout.ms` to be greater than `linger.ms`.
-        let min = match self.rules.is_librdkafka {
-            true => self.linger + SimDuration::from_millis(1),
-            false => (self.linger + self.request_timeout).min(millis(i32::MAX as u64)),
+        let min = if self.rules.is_librdkafka {
+            self.linger + SimDuration::from_millis(1)
+        } else {
+            (self.linger + self.request_timeout).min(millis(i32::MAX as u64))
         };
         if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
             Err(Zero { key })
@@ -255,18 +256,22 @@ impl ProducerSettings {
     /// Returns the backoff after this many consecutive failures. Kafka adds up to 20 % of jitter to
     /// the exponential backoff; this is its mean.
     pub(crate) fn backoff(&self, attempts: u32) -> SimDuration {
-        match self.rules.exponential_backoff {
-            true => exponential(self.retry_backoff, self.retry_backoff_max, attempts),
-            false => self.retry_backoff,
+        if self.rules.exponential_backoff {
+            exponential(self.retry_backoff, self.retry_backoff_max, attempts)
+        } else {
+            self.retry_backoff
         }
     }
 
     /// Returns the timeout of an attempt to connect, after this many have failed in a row.
     pub fn connect_timeout(&self, failures: u16) -> SimDuration {
-        match self.rules.has_setup_timeout {
-            false => millis(127_000),
-            true if self.rules.is_librdkafka => self.setup_timeout,
-            true => setup_timeout(self.setup_timeout, self.setup_timeout_max, failures),
+        if !self.rules.has_setup_timeout {
+            // Linux gives up after this time.
+            millis(127_000)
+        } else if self.rules.is_librdkafka {
+            self.setup_timeout
+        } else {
+            setup_timeout(self.setup_timeout, self.setup_timeout_max, failures)
         }
     }
 
@@ -308,7 +313,7 @@ pub struct ConsumerSettings {
     #[serde(rename = "fetch.min.bytes", with = "As::<Bytes<0>>")]
     pub fetch_min_bytes: u64,
     /// Maximum time that a fetch waits at the leader.
-    #[serde(rename = "fetch.max.wait.ms", with = "As::<Millis>")]
+    #[serde(rename = "fetch.max.wait.ms", with = "As::<Millis<0>>")]
     pub fetch_max_wait: SimDuration,
     /// Maximum size of a response.
     #[serde(rename = "fetch.max.bytes", with = "As::<Bytes>")]
@@ -345,12 +350,12 @@ pub struct ConsumerSettings {
 }
 
 impl ConsumerSettings {
-    /// Returns the longest wait of a fetch. With `fetch.min.bytes` = 0 Kafka has none, but time must
-    /// pass, also on a link without latency.
+    /// Returns the longest wait of a fetch. If `fetch.min.bytes` or `fetch.max.wait.ms` is 0, Kafka has
+    /// none. Here it is 1 ms, because time must pass, also on a link without latency.
     pub fn longest_wait(&self) -> SimDuration {
         match self.fetch_min_bytes {
             0 => millis(1),
-            _ => self.fetch_max_wait,
+            _ => self.fetch_max_wait.max(millis(1)),
         }
     }
 

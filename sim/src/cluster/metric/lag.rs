@@ -106,13 +106,13 @@ macro_rules! rule_metrics {
 
 /// The metrics of the true backlogs of all mirrors, or of all share groups.
 macro_rules! backlog_metrics {
-    ($of_mirrors:literal, $prefix:literal, $who:literal, $premise:expr) => {
+    ($readers:ident, $prefix:literal, $who:literal, $premise:expr) => {
         [
             metric(
                 concat!($prefix, "_backlog_last"),
                 Count,
                 $premise,
-                |s| signed(s.lag.select($of_mirrors).map(|it| it.backlog.records).sum()),
+                |s| signed(s.lag.$readers().map(|it| it.backlog.records).sum()),
                 concat!("True backlog of all ", $who, "s at the end, in records."),
             ),
             metric(
@@ -122,7 +122,7 @@ macro_rules! backlog_metrics {
                 |s| {
                     signed(
                         s.lag
-                            .select($of_mirrors)
+                            .$readers()
                             .map(|it| it.backlog.records_max)
                             .max()
                             .unwrap_or(0),
@@ -134,13 +134,7 @@ macro_rules! backlog_metrics {
                 concat!($prefix, "_backlog_growth_per_s"),
                 PerSecond,
                 $premise,
-                |s| {
-                    total_rate(
-                        s.lag
-                            .select($of_mirrors)
-                            .map(|it| it.backlog.growth_per_s()),
-                    )
-                },
+                |s| total_rate(s.lag.$readers().map(|it| it.backlog.growth_per_s())),
                 concat!(
                     "Change of the backlog of all ",
                     $who,
@@ -151,7 +145,7 @@ macro_rules! backlog_metrics {
                 concat!($prefix, "_backlog_gone_ms"),
                 Milliseconds,
                 $premise,
-                |s| gone(s.lag.select($of_mirrors)),
+                |s| gone(s.lag.$readers()),
                 concat!(
                     "Time from which every ",
                     $who,
@@ -162,13 +156,7 @@ macro_rules! backlog_metrics {
                 concat!($prefix, "_throughput_per_s"),
                 PerSecond,
                 $premise,
-                |s| {
-                    total_rate(
-                        s.lag
-                            .select($of_mirrors)
-                            .map(|it| it.backlog.throughput_per_s()),
-                    )
-                },
+                |s| total_rate(s.lag.$readers().map(|it| it.backlog.throughput_per_s())),
                 concat!(
                     "Records that all ",
                     $who,
@@ -181,7 +169,7 @@ macro_rules! backlog_metrics {
                 $premise,
                 |s| {
                     signed(
-                        partitions(s.lag.select($of_mirrors))
+                        partitions(s.lag.$readers())
                             .map(|it| it.records_max)
                             .max()
                             .unwrap_or(0),
@@ -199,7 +187,7 @@ macro_rules! backlog_metrics {
                 $premise,
                 |s| {
                     count(
-                        partitions(s.lag.select($of_mirrors))
+                        partitions(s.lag.$readers())
                             .filter(|it| it.outlook().is_behind())
                             .count() as u64,
                     )
@@ -225,20 +213,20 @@ pub(crate) const METRICS: &[Metric] =
         MIRRORS,
         &rule_metrics!("kip-1226", "share_lag", Premise::SHARED),
         GROUPS,
-        &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
-        &backlog_metrics!(false, "share", "share group", Premise::SHARED),
+        &backlog_metrics!(mirrors, "mirror", "mirror", Premise::MIRRORED),
+        &backlog_metrics!(share_groups, "share", "share group", Premise::SHARED),
         OUTCOMES,
     ]);
 
 #[rustfmt::skip]
 const OUTCOMES: &[Metric] = &[
-    metric("mirror_tasks_failed", Count, Premise::MIRRORED, |s| count(s.lag.select(true).map(|it| tasks(it, has_failed)).sum()),
+    metric("mirror_tasks_failed", Count, Premise::MIRRORED, |s| count(s.lag.mirrors().map(|it| tasks(it, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end."),
-    metric("mirror_tasks_behind", Count, Premise::MIRRORED, |s| count(s.lag.select(true).map(tasks_behind).sum()),
+    metric("mirror_tasks_behind", Count, Premise::MIRRORED, |s| count(s.lag.mirrors().map(tasks_behind).sum()),
         "Tasks of mirrors that are behind at the end, or have failed."),
-    metric("share_groups_behind", Count, Premise::SHARED, |s| count(s.lag.select(false).filter(|it| it.outlook().is_behind()).count() as u64),
+    metric("share_groups_behind", Count, Premise::SHARED, |s| count(s.lag.share_groups().filter(|it| it.outlook().is_behind()).count() as u64),
         "Share groups that are behind at the end."),
-    metric("share_records_unprocessed", Count, Premise::SHARED, |s| signed(s.lag.select(false).map(ReaderSummary::dropped).sum()),
+    metric("share_records_unprocessed", Count, Premise::SHARED, |s| signed(s.lag.share_groups().map(ReaderSummary::dropped).sum()),
         "Records that share groups passed and never processed."),
     metric("lag_records_unread", Count, Premise::LAG, |s| signed(s.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`."),
@@ -279,7 +267,10 @@ fn partitions<'a>(
 
 /// Counts the tasks of a mirror that have a partition with such an outlook.
 fn tasks(mirror: &ReaderSummary, is_counted: fn(Outlook) -> bool) -> u64 {
-    let counted = (mirror.partitions.iter()).filter(|it| is_counted(it.backlog.outlook()));
+    let counted = mirror
+        .partitions
+        .iter()
+        .filter(|it| is_counted(it.backlog.outlook()));
     BTreeSet::from_iter(counted.map(|it| it.task)).len() as u64
 }
 

@@ -24,11 +24,11 @@ impl Monitor {
                 ..
             } => {
                 let record = &mut self.partitions[partition];
-                (record.partition_epoch, record.last_change) =
-                    (state.partition_epoch, (now, offset));
+                record.partition_epoch = state.partition_epoch;
+                record.last_change = (now, offset);
             }
             Event::Truncated { replica, .. }
-            | Event::Deleted(replica, ..)
+            | Event::Deleted { replica, .. }
             | Event::IsrRefused(replica, _) => self.changed_states.push(replica.partition()),
             Event::IsrChecked(replica) if replica.state().proposed_isr().is_some() => {
                 self.changed_states.push(replica.partition());
