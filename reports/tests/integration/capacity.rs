@@ -145,7 +145,7 @@ fn a_full_socket_buffer_names_its_setting() {
     assert_has(
         &text,
         &[
-            "the socket buffer from broker 1 to broker 3",
+            "the socket buffer from broker 1",
             "replica.socket.receive.buffer.bytes",
         ],
     );

@@ -58,6 +58,7 @@ const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "r
 const ENV_FILE_HELP: &str =
     "`env_file` is not read; pass the output of `docker compose config` instead";
 
+const MISSPELT: &str = "its name is misspelt";
 const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
 
 const AMBIGUOUS_HELP: &str = "the file fits both a broker and a client, and only the brokers got it; \
@@ -87,6 +88,15 @@ pub struct UnusedSetting {
 }
 
 impl UnusedSetting {
+    /// Returns the words that follow "the setting". A file can have both a wrong name and the
+    /// correct one, and then the correct one is used.
+    pub fn label(&self) -> String {
+        match self.reason.as_str() {
+            MISSPELT | OTHER_NAME => format!("meant as {}", self.name),
+            _ => self.name.clone(),
+        }
+    }
+
     pub(crate) fn new(name: &str, place: &str, reason: &str) -> Self {
         UnusedSetting {
             name: name.to_owned(),
@@ -474,11 +484,7 @@ impl Properties {
             near.filter(|near| is_typo_of(name, near) || !is_not_simulated(near))
         {
             let has_prefix = name.ends_with(&format!(".{near}"));
-            let reason = if has_prefix {
-                OTHER_NAME
-            } else {
-                "its name is misspelt"
-            };
+            let reason = if has_prefix { OTHER_NAME } else { MISSPELT };
             self.unused.push(UnusedSetting::new(near, place, reason));
         } else if self.unknown.len() == SUGGESTIONS_MAX {
             self.unused.push(UnusedSetting::new(
@@ -502,8 +508,8 @@ impl Properties {
         place: &str,
         scenario: &ScenarioFile,
     ) -> Result<(), LoadError> {
-        let value =
-            plain_value(value, schema).ok_or_else(|| invalid_value(place, key, value, schema))?;
+        let value = plain_value(key, value, schema)
+            .ok_or_else(|| invalid_value(place, key, value, schema))?;
         let name = key.trim_start_matches("settings.");
         let earlier = self.simulated.get(name);
         if let Some(earlier) = earlier.filter(|it| it.rank != rank) {
@@ -569,12 +575,13 @@ fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> 
     }
 }
 
-/// Lists the first names after a title; `None` if there are none.
+/// Lists names after a title; `None` if there are none.
 fn list<'a>(
     title: &str,
     names: impl IntoIterator<Item = &'a (impl AsRef<str> + ?Sized + 'a)>,
 ) -> Option<String> {
-    const NAMES_MAX: usize = 8;
+    // Enough for a real file. It only keeps a wrong file from flooding the terminal.
+    const NAMES_MAX: usize = 500;
     let mut names = names.into_iter().map(AsRef::as_ref);
     let shown = names.by_ref().take(NAMES_MAX).join(", ");
     (!shown.is_empty()).then(|| match names.count() {
@@ -720,8 +727,9 @@ pub(crate) fn client_names<'a>(scenario: &'a ScenarioFile, client: &str) -> Vec<
     }
 }
 
-/// Returns a value as an override needs it; `None` unless it is a quantity or an accepted word.
-fn plain_value(value: &str, schema: SchemaNode) -> Option<String> {
+/// Returns a value as an override needs it; `None` unless it is an integer or an accepted word.
+/// Kafka takes no units (`ConfigDef.parseType`), so only our own keys may have one.
+fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<String> {
     let words: &[&str] = if schema.has_type("boolean") {
         &["true", "false"]
     } else {
@@ -734,7 +742,13 @@ fn plain_value(value: &str, schema: SchemaNode) -> Option<String> {
     let size = value.strip_suffix("/s").unwrap_or(value);
     let has_unit = value.parse::<SimDuration>().is_ok() || parse_size(size).is_ok();
     let number = value.parse::<i64>().ok().map(|number| number.to_string());
-    number.or(has_unit.then(|| value.to_owned()))
+    number.or((has_unit && is_own_key(key)).then(|| value.to_owned()))
+}
+
+/// Whether this is a key of `[settings]` that Kafka lacks.
+fn is_own_key(key: &str) -> bool {
+    key.strip_prefix("settings.")
+        .is_some_and(|name| !is_setting(name))
 }
 
 fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> LoadError {
@@ -742,6 +756,11 @@ fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> Loa
     let help = (value.is_empty() || value.contains(['$', '{'])).then(|| help.to_owned());
     let mut error = LoadError::in_file(place, "has a value that is not accepted", help);
     error.0.key = key.to_owned();
-    error.0.accepted = Some(schema.accepts());
+    let is_word = schema.has_type("boolean") || !schema.choices().is_empty();
+    error.0.accepted = Some(if is_word || is_own_key(key) {
+        schema.accepts()
+    } else {
+        "an integer without a unit, as in Kafka".to_owned()
+    });
     error
 }

@@ -241,6 +241,28 @@ fn the_high_watermark_does_not_wait_for_an_added_replica() {
     assert!(longest_ms < 5_000, "{longest_ms}");
 }
 
+/// A window of 128 kB and a round trip of 0.2 s pass 128 records of 100 kB in 20 s.
+#[test]
+fn a_delay_limits_a_socket_buffer_like_a_latency() {
+    let delay = |name, extra| {
+        format!(
+            "{{ name = '{name}', kind = 'link-delay', at = '0s', for = '20s', extra = '{extra}' }}"
+        )
+    };
+    for slow in [
+        "link.producer.latency = '100ms'".to_owned(),
+        format!("fault = [{}]", delay("a", "100ms")),
+        format!("fault = [{}, {}]", delay("a", "30ms"), delay("b", "70ms")),
+    ] {
+        let run = Run::new(&format!(
+            "duration = '20s'\nbrokers = 1\ntopic = [{{ name = 't', replicas = [1] }}]\n\
+             producer = [{{ name = 'p', rate = '10/s', 'record.bytes' = '100kB' }}]\n{slow}"
+        ));
+        let acked = run.summary.records_acked;
+        assert!((120..=128).contains(&acked), "{slow}: {acked}");
+    }
+}
+
 #[test]
 fn a_delay_does_not_fill_a_socket_buffer_after_it_ends() {
     let run = Run::new(

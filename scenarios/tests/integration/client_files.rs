@@ -236,3 +236,41 @@ fn the_partitioner_of_librdkafka_is_known() {
     let notes = with_text(SCENARIO, "acks=1\npartitioner=murmur2").notes(&[]);
     assert!(!notes.concat().contains("of Kafka"), "{notes:?}");
 }
+
+fn read(text: &str) -> Result<Scenario, String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let scenario = Scenario::parse(SCENARIO, "t.toml").unwrap();
+    scenario
+        .with_properties(&[file.path().to_owned()])
+        .map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_unit_is_refused_as_in_kafka() {
+    for text in [
+        "socket.send.buffer.bytes=1MB",
+        "KAFKA_REPLICA_LAG_TIME_MAX_MS=30s",
+        "linger.ms=5ms",
+        "follower.replication.throttled.rate=1MB/s",
+    ] {
+        assert!(
+            read(text).is_err_and(|it| it.contains("without a unit")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn ignored_lines_are_all_listed_and_told_from_used_ones() {
+    let others = String::from_iter((3..=20).map(|line| format!("plugin{line}=1\n")));
+    let scenario = read(&format!(
+        "min.insync.replicas=1\nmin.insync.replica=1\n{others}"
+    ))
+    .unwrap();
+    assert_eq!(
+        scenario.unused_settings(&[])[0].label(),
+        "meant as min.insync.replicas"
+    );
+    assert!(scenario.notes(&[]).concat().contains(":20"));
+}

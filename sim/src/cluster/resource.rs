@@ -37,8 +37,8 @@ pub enum Resource {
         from: Node,
         /// The node that receives them.
         to: Node,
-        /// The Kafka setting of the smaller buffer.
-        setting: &'static str,
+        /// The Kafka settings of the two buffers, the smaller first.
+        settings: [&'static str; 2],
     },
 }
 
@@ -61,7 +61,7 @@ impl Resource {
 pub struct ResourceUsage {
     /// The measured resource. It displays as a noun phrase.
     pub resource: Resource,
-    /// The bytes that it carried, including headers. A socket buffer counts only those that it delayed.
+    /// The bytes that it carried, including headers. A socket buffer counts from the first that it delayed.
     pub bytes: u64,
     /// The sum of the whole seconds in which it was at least 90 % used, in nanoseconds.
     pub full_ns: u64,

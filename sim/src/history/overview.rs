@@ -29,6 +29,9 @@ pub struct Interval {
     pub acknowledged: u64,
     /// Records for which producers reported an error.
     pub failed: u64,
+    /// Records that were offered in this interval and still wait at the end of the run. If there are
+    /// any, the waits are lower bounds.
+    pub pending: u64,
     /// Records that consumers received.
     pub read: u64,
     /// Acknowledged records that were lost in this interval, in all partitions.

@@ -1,5 +1,7 @@
 //! One direction of a connection: latency, bandwidth, window, ordering and the effects of faults.
 
+use std::ops::Range;
+
 use crate::cluster::resource::{Meter, Resource, ResourceUsage};
 use crate::cluster::sampler::Sampler;
 use crate::cluster::spec::Node;
@@ -32,10 +34,12 @@ pub(super) struct Direction {
 #[derive(Clone, Debug)]
 pub(super) struct Window {
     bytes: u64,
-    /// The Kafka setting of the smaller buffer.
-    setting: &'static str,
-    /// The mean round trip. It omits the delay of faults, which may end while a message is sent.
+    /// The Kafka settings of the two buffers, the smaller first.
+    settings: [&'static str; 2],
+    /// The mean round trip without faults.
     pub round_trip: SimDuration,
+    /// When each `link-delay` ends, and what it adds to the round trip. Sorted.
+    delays: Vec<(SimTime, SimDuration)>,
     /// When everything that was sent is acknowledged.
     empty_at: SimTime,
     /// `None` until the window has delayed a message.
@@ -44,12 +48,14 @@ pub(super) struct Window {
 
 impl Window {
     /// Each buffer is its size in bytes, and the name of its setting.
-    pub(crate) fn new(buffers: [(u64, &'static str); 2], round_trip: SimDuration) -> Self {
-        let (bytes, setting) = buffers[0].min(buffers[1]);
+    pub(crate) fn new(mut buffers: [(u64, &'static str); 2], round_trip: SimDuration) -> Self {
+        buffers.sort_unstable();
+        let (bytes, _) = buffers[0];
         Window {
             // Linux doubles the setting, and uses a part for bookkeeping (socket(7)). We measured this factor.
             bytes: bytes + bytes / 4,
-            setting,
+            settings: buffers.map(|(_, setting)| setting),
+            delays: Vec::new(),
             round_trip,
             empty_at: SimTime::ZERO,
             meter: None,
@@ -59,14 +65,63 @@ impl Window {
     /// Returns when the last of `bytes` fits into the window.
     #[inline(always)]
     fn admit(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        if !self.delays.is_empty() {
+            return self.admit_during_delay(now, bytes);
+        }
         let (round_trip, from) = (self.round_trip, self.empty_at.max(now));
         let nanos = round_trip.as_nanos() as f64 * bytes as f64 / self.bytes as f64;
         self.empty_at = from + SimDuration::from_nanos(nanos as u64);
-        if self.empty_at <= now + round_trip {
-            return now;
+        let fits = self.empty_at <= now + round_trip;
+        if !fits || self.meter.is_some() {
+            self.record(from, bytes);
         }
-        self.record(from, bytes);
-        self.empty_at - round_trip
+        if fits {
+            now
+        } else {
+            self.empty_at - round_trip
+        }
+    }
+
+    /// Like [`Self::admit`], but the rate rises whenever a delay ends, even within a message.
+    #[cold]
+    fn admit_during_delay(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        self.delays.retain(|&(end, _)| end > now);
+        let from = self.empty_at.max(now);
+        let unacknowledged: f64 = self
+            .periods(now)
+            .take_while(|(time, _)| time.start < from)
+            .map(|(time, round_trip_ns)| {
+                (time.end.min(from) - time.start).as_nanos() as f64 / round_trip_ns
+            })
+            .sum();
+        let windows = unacknowledged + bytes as f64 / self.bytes as f64;
+        self.empty_at = self.after_round_trips(now, windows);
+        if windows > 1.0 || self.meter.is_some() {
+            self.record(from, bytes);
+        }
+        self.after_round_trips(now, (windows - 1.0).max(0.0))
+    }
+
+    /// Divides the time from `now` into periods, each with its round trip in nanoseconds.
+    fn periods(&self, now: SimTime) -> impl Iterator<Item = (Range<SimTime>, f64)> {
+        let ends = self.delays.iter().map(|&(end, _)| end);
+        let starts = [now].into_iter().chain(ends.clone());
+        starts.zip(ends.chain([SimTime::MAX])).map(|(start, end)| {
+            let active = self.delays.iter().filter(|&&(until, _)| until > start);
+            let round_trip = active.fold(self.round_trip, |sum, &(_, extra)| sum + extra);
+            (start..end, round_trip.as_nanos().max(1) as f64)
+        })
+    }
+
+    fn after_round_trips(&self, now: SimTime, mut count: f64) -> SimTime {
+        for (time, round_trip_ns) in self.periods(now) {
+            let available = (time.end - time.start).as_nanos() as f64 / round_trip_ns;
+            if count <= available {
+                return time.start + SimDuration::from_nanos((count * round_trip_ns) as u64);
+            }
+            count -= available;
+        }
+        SimTime::MAX
     }
 
     #[cold]
@@ -137,6 +192,15 @@ impl Direction {
         self.last_arrival
     }
 
+    /// Starts a `link-delay`, which adds `extra` to both directions until `end`.
+    pub(crate) fn add_delay(&mut self, extra: SimDuration, end: SimTime) {
+        self.delay += extra;
+        if let Some(window) = &mut self.window {
+            let index = window.delays.partition_point(|&(other, _)| other <= end);
+            window.delays.insert(index, (end, extra * 2));
+        }
+    }
+
     /// A new connection does not wait for the messages of a closed one.
     pub(crate) fn reconnect(&mut self) {
         self.wire_free = SimTime::ZERO;
@@ -152,10 +216,10 @@ impl Direction {
 
     /// Returns the use of the window in a run that ends at `end`; `None` if it never delayed a message.
     pub(crate) fn usage(&self, from: &Node, to: &Node, end: SimTime) -> Option<ResourceUsage> {
-        let Window { setting, meter, .. } = self.window.as_ref()?;
-        let meter = meter.clone()?;
+        let window = self.window.as_ref()?;
+        let (meter, settings) = (window.meter.clone()?, window.settings);
         let (from, to) = (from.clone(), to.clone());
-        Some(meter.usage(Resource::SocketBuffer { from, to, setting }, end))
+        Some(meter.usage(Resource::SocketBuffer { from, to, settings }, end))
     }
 }
 

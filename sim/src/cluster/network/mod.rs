@@ -173,6 +173,11 @@ impl Network {
         });
         for (peer, name, host_spec, buffer) in producers.chain(consumers) {
             let (kind, setting) = match peer {
+                Peer::Producer(index)
+                    if spec.producers[index as usize].settings.rules.is_librdkafka =>
+                {
+                    ("producer", "librdkafka's socket.send.buffer.bytes")
+                }
                 Peer::Producer(_) => ("producer", "send.buffer.bytes"),
                 _ => ("consumer", "receive.buffer.bytes"),
             };
@@ -592,7 +597,7 @@ impl Link {
             .filter(|&(direction_index, _)| affected[direction_index])
         {
             match fault.spec.kind {
-                FaultKind::LinkDelay => direction.delay += fault.spec.extra,
+                FaultKind::LinkDelay => direction.add_delay(fault.spec.extra, fault.end),
                 FaultKind::LinkLoss => {
                     let stream = streams.stream(&fault.spec.name, &purpose(direction_index));
                     direction.losses.push(Loss {

@@ -31,7 +31,7 @@ pub struct Bottleneck {
     pub kind: LimitKind,
     /// The total time for which it was the limit.
     pub time: SimDuration,
-    /// The Kafka setting that raises the limit.
+    /// The Kafka setting that raises the limit. A socket buffer has two, joined by "and".
     pub setting: Option<String>,
 }
 
@@ -41,14 +41,16 @@ impl RunSummary {
         let resources = self.full_resources().map(|usage| {
             let (kind, setting) = match usage.resource {
                 Resource::Disk(_) => (LimitKind::Disk, None),
-                Resource::SocketBuffer { setting, .. } => (LimitKind::SocketBuffer, Some(setting)),
+                Resource::SocketBuffer { settings, .. } => {
+                    (LimitKind::SocketBuffer, Some(settings.join(" and ")))
+                }
                 _ => (LimitKind::Network, None),
             };
             Bottleneck {
                 name: usage.resource.to_string(),
                 kind,
                 time: SimDuration::from_nanos(usage.full_ns),
-                setting: setting.map(str::to_owned),
+                setting,
             }
         });
         let throttles = self.throttled.iter().map(|usage| Bottleneck {
