@@ -92,8 +92,9 @@ jobs:
         with: { pattern: release-*, merge-multiple: true }
       - uses: actions/download-artifact@v4
         with: { name: sdist, path: wheels }
+      # In this order, the job can run again after a failure.
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with: { packages-dir: wheels, skip-existing: true }
       - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes wheels/* isrlab-*.tar.gz
         env:
           GH_TOKEN: ${{ github.token }}
-      - uses: pypa/gh-action-pypi-publish@release/v1
-        with: { packages-dir: wheels }

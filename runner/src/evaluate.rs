@@ -245,7 +245,7 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
             Some(stall) => (
                 Status::Undecided,
                 format!(
-                    "a leader committed no record for {stall}, which is longer than any outage"
+                    "a leader committed no record for {stall}, but `writable` shows only outages"
                 ),
             ),
             None => (Status::Held, format!("{} held{known}", result.text)),

@@ -87,7 +87,7 @@ fn an_allowed_loss_fails_only_with_strict() {
     let search = "isrlab fuzz c.toml --seeds 20 --no-shrink --set producer.p.acks=1";
     lab.run_line(search)
         .code(0)
-        .out_has("! 20 runs found a loss that the settings allow (cause: acks=1)")
+        .out_has("! The settings allow a loss (cause: acks=1); otherwise no failure in 20 runs")
         .out_has("! committed-is-kept")
         .out_has("--strict fails");
     let json = lab.run_line(&format!("{search} --format json")).json();

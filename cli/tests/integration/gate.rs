@@ -612,6 +612,31 @@ fn writable_is_undecided_if_commits_stall_after_an_outage() {
 }
 
 #[test]
+fn only_a_stall_under_the_premise_counts_and_no_other_outage_hides_it() {
+    let lab = lab();
+    // Commits stall from 21 s to 51 s. The later outage is longer.
+    let later = "fault = [{ name = 'later', kind = 'partition', from = 1, to = [2, 3], at = '80s', for = '40s' }, ";
+    for (premise, code) in [
+        (r#"fault("cut")"#, 3),
+        ("time < 30s", 0),
+        ("time > 40s && time < 80s", 0),
+        ("time > 30s && time < 80s", 3),
+        ("writable", 0),
+    ] {
+        let text = lab
+            .read("cut-follower.toml")
+            .replace("70s", "160s")
+            .replace("fault = [", later)
+            .replace(
+                "condition =",
+                &format!("premise = '{premise}', condition ="),
+            );
+        lab.write("s.toml", text);
+        run_in(&lab, "replay s.toml --strict --set rule.wait=15s").code(code);
+    }
+}
+
+#[test]
 fn a_limit_on_timestamps_is_undecided_before_an_election() {
     let lab = lab();
     lab.write(

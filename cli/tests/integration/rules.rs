@@ -109,7 +109,7 @@ fn a_wrong_rule_option_says_what_is_accepted() {
         ("--rule hybrid --set rule.n=1", "rule.hybrid.records"),
         (
             "--rule hybrid --set rule.max_time=5",
-            "error: hybrid:3:44: rule.hybrid.leaves: applies >",
+            "error: --set: rule.hybrid.parameters.max_time: needs a unit",
         ),
         (
             "--rule hybrid --set rule.base=pre-4485",

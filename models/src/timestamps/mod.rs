@@ -57,7 +57,10 @@ pub(crate) static CHECK: Check = Check {
             |profile| matches!(profile.name, "proposed-3026" | "kafka-0.10" | "kafka-4.0"),
         );
         let conditions = values.chosen("condition", &CONDITIONS, |it| it.name);
-StateSpace::matrix(&conditions, &profiles, |profile, condition| { let model = Timestamps::new(profile, condition, constants)?; Ok(StateSpace::new(profile.name, model)) })
+        StateSpace::matrix(&conditions, &profiles, |profile, condition| {
+            let model = Timestamps::new(profile, condition, constants)?;
+            Ok(StateSpace::new(profile.name, model))
+        })
     }),
     summarize,
 };

@@ -74,8 +74,11 @@ fn column_names_are_unique_and_described() {
             rows.clone().map(|row| row.split('|').nth(1)).all_unique(),
             "{table}"
         );
+        let header = table.lines().find(|line| line.starts_with('|'));
+        let separators = |line: &str| line.matches('|').count();
         for row in rows {
             assert!(row.ends_with(". |"), "{row}");
+            assert_eq!(Some(separators(row)), header.map(separators), "{row}");
         }
     }
 }

@@ -377,13 +377,13 @@ fn deep_nesting_does_not_overflow_the_stack() {
 fn a_rule_joins_inline_tables_and_keeps_its_lines() {
     let scenario =
         Scenario::parse(&format!("rule = [{{ name = 'own' }}]\n{PAUSE}"), "s.toml").unwrap();
-    let text = "parameters.limit = '1s'\n\nleaves = 'since_caught_up > limit'";
+    let text = "parameters.limit = 1\n\nleaves = 'since_caught_up > 1s / limit'";
     let scenario = scenario
         .with_rule(&RuleFile::parse(text, "r.toml").unwrap())
         .unwrap();
     assert_eq!(scenario.rules().len(), 2);
     let error = scenario
-        .with_overrides(&[("rule.r.limit", "5")])
+        .with_overrides(&[("rule.r.limit", "0")])
         .unwrap_err();
     assert!(error.to_string().starts_with("r.toml:3:"), "{error}");
 }

@@ -44,12 +44,10 @@ pub(crate) fn headline(results: &Results) -> String {
     let totals = findings.iter().flat_map(|(_, totals)| totals);
     let losses = totals.filter(|it| it.check.kind == CheckKind::AllowedLoss);
     let causes = losses.map(|it| &it.check.cause).unique().join(", ");
-    let mut text = if causes.is_empty() {
-        format!("no {new}failure in {runs}")
-    } else {
-        let loss = format!("a loss that the settings allow (cause: {causes})");
-        format!("{runs} found {loss}, and no other {new}failure")
-    };
+    let mut text = format!("no {new}failure in {runs}");
+    if !causes.is_empty() {
+        text = format!("the settings allow a loss (cause: {causes}); otherwise {text}");
+    }
     if results.outcome() > Outcome::Tolerated {
         text += ", but not everything was tested";
     }

@@ -15,7 +15,7 @@ use super::partition::HW_STALL_THRESHOLD;
 use super::{Monitor, PartitionRecord, View};
 use crate::cluster::observer::BrokerChangeKind;
 use crate::cluster::spec::ClusterSpec;
-use crate::cluster::summary::{InvariantResult, InvariantViolation, RunSummary};
+use crate::cluster::summary::{InvariantResult, InvariantViolation};
 use crate::engine::{SimDuration, SimTime};
 use crate::invariant::{Invariant, Observed, StateQuantity};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -79,7 +79,7 @@ mod group {
             Lag => LEADER_LOG | FETCH,
             Offset | SinceCaughtUp => FETCH,
             FollowerLeo => FOLLOWER_LOG,
-            Writable => AVAILABILITY,
+            Writable => AVAILABILITY | LEADER_LOG,
             _ => 0,
         }
     }
@@ -188,6 +188,8 @@ struct Reading<'a> {
     span_ms: i64,
     /// The bounds cover the fetches that skip the partition.
     with_idle_fetches: bool,
+    /// `writable` is false, whether or not there is an outage.
+    assumes_outage: bool,
 }
 
 impl Reading<'_> {
@@ -244,6 +246,7 @@ impl Reading<'_> {
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
+            Writable if self.assumes_outage => return Bounds::FALSE,
             Writable => {
                 let last = self.now + SimDuration::from_millis(self.span_ms as u64);
                 return Bounds(
@@ -392,6 +395,10 @@ struct Check {
     is_violated: Vec<bool>,
     /// By partition; empty without `within`.
     failing: Vec<Failing>,
+    /// By partition: the start of an open stall; see [`Check::track_stall`]. Empty unless the condition reads `writable`.
+    stalled_since: Vec<Option<SimTime>>,
+    /// The longest such stall up to the last evaluation.
+    stall_max: SimDuration,
     result: InvariantResult,
 }
 
@@ -406,6 +413,7 @@ impl Check {
             (true, None) => record.replicas,
             (true, Some(leader)) => record.replicas.without(ReplicaSet::only(leader)),
         };
+        self.track_stall(reading, slots, watch);
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
         for slot in slots.iter() {
             reading.slot = slot;
@@ -430,6 +438,28 @@ impl Check {
                     watch.due = watch.due.min(since + within);
                 }
             }
+        }
+    }
+
+    /// Measures for how long the leader commits nothing while an outage would make the invariant fail.
+    ///
+    /// Such a stall blocks writes too, but `writable` stays true unless a failure explains it.
+    fn track_stall(&mut self, mut reading: Reading<'_>, slots: ReplicaSet, watch: &mut Watch) {
+        let (now, index, record) = (reading.now, reading.partition.index(), reading.record);
+        let Some(previous) = self.stalled_since.get_mut(index) else {
+            return;
+        };
+        let since = previous.take().unwrap_or(now);
+        self.stall_max = self.stall_max.max(now - since);
+
+        reading.assumes_outage = true;
+        let would_fail = |slot| self.truth(&Reading { slot, ..reading }, watch) == Truth::Fails;
+        if let Some(leader) = record.leader
+            && record.has_acks_all
+            && record.behind_since[leader] <= now
+            && slots.iter().any(would_fail)
+        {
+            self.stalled_since[index] = Some(since.max(record.behind_since[leader]));
         }
     }
 
@@ -498,19 +528,34 @@ impl InvariantChecker {
     /// Returns `None` if the cluster has no invariants.
     pub(crate) fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
         use StateQuantity::{SinceCaughtUp, Time, Writable};
-        let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| Check {
-            groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
-            is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
-            reads_time:
-                quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp | Writable)),
-            is_violated: vec![false; partitions],
-            failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
-            result: InvariantResult {
-                name: invariant.name.clone(),
-                text: invariant.text.clone(),
-                ..InvariantResult::default()
-            },
-            invariant: invariant.clone(),
+        let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| {
+            Check {
+                groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
+                is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
+                reads_time: quantities(invariant)
+                    .any(|it| matches!(it, Time | SinceCaughtUp | Writable)),
+                is_violated: vec![false; partitions],
+                failing: vec![
+                    Failing::default();
+                    invariant.within.as_ref().map_or(0, |_| partitions)
+                ],
+                stalled_since: if invariant
+                    .condition
+                    .quantities()
+                    .any(|it| it == Observed::State(Writable))
+                {
+                    vec![None; partitions]
+                } else {
+                    Vec::new()
+                },
+                stall_max: SimDuration::ZERO,
+                result: InvariantResult {
+                    name: invariant.name.clone(),
+                    text: invariant.text.clone(),
+                    ..InvariantResult::default()
+                },
+                invariant: invariant.clone(),
+            }
         }));
         let groups = checks.iter().map(|it| it.groups).reduce(|a, b| a | b)?;
         let faults = spec.faults.iter().map(|fault| ActiveFault {
@@ -582,6 +627,7 @@ impl InvariantChecker {
             now,
             span_ms: 0,
             with_idle_fetches: false,
+            assumes_outage: false,
         };
         let watch = &mut self.watches[partition];
         let before = *watch;
@@ -604,19 +650,21 @@ impl InvariantChecker {
     }
 
     /// Returns the results. All partitions that are due must have been evaluated.
-    fn results(&self, stats: &RunSummary, config: &Config) -> Vec<InvariantResult> {
-        let stall = SimDuration::from_millis(stats.commit_stall_max_ns / 1_000_000);
-        let outage = SimDuration::from_nanos(stats.unavailable_max_ns);
+    fn results(&self, end: SimTime, config: &Config) -> Vec<InvariantResult> {
         let lag_time_ms = config.leader.lag.time_max.as_millis();
         let results = self.checks.iter().map(|check| {
             let open = check.failing.iter().flatten().flatten();
             let within = check.invariant.within.as_ref();
             let within_ms = within.map_or(0, |it| it.evaluate(&|_| lag_time_ms));
-            let misses_stall = quantities(&check.invariant).any(|it| it == StateQuantity::Writable)
-                && stall > outage + HW_STALL_THRESHOLD
-                && stall.as_millis() as i64 > within_ms;
+            let limit = SimDuration::from_millis(within_ms.max(0) as u64).max(HW_STALL_THRESHOLD);
+            let open_stalls = check
+                .stalled_since
+                .iter()
+                .flatten()
+                .map(|&since| end - since);
+            let stall = open_stalls.fold(check.stall_max, Ord::max);
             InvariantResult {
-                unseen_stall: misses_stall.then_some(stall),
+                unseen_stall: (stall > limit).then(|| SimDuration::from_millis(stall.as_millis())),
                 open: open.map(|&(since, _)| since).min(),
                 ..check.result.clone()
             }
@@ -751,7 +799,7 @@ impl Monitor {
         self.check_due(view, now + SimDuration::from_nanos(1));
         self.invariants
             .as_ref()
-            .map_or_else(Vec::new, |it| it.results(&self.stats, view.config))
+            .map_or_else(Vec::new, |it| it.results(now, view.config))
     }
 }
 

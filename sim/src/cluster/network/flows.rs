@@ -39,8 +39,9 @@ struct Shared {
     /// The bytes in its queue: one window of each flow whose bottleneck it is.
     queued: f64,
     meter: Meter,
-    /// The bytes and the busy nanoseconds since the previous sample.
+    /// The bytes since the previous sample.
     unsampled_bytes: f64,
+    /// The busy time since the previous sample.
     unsampled_busy_ns: f64,
 }
 

@@ -15,7 +15,7 @@ pub struct InvariantResult {
     pub was_undecided: bool,
     /// The start of the oldest `within` period that was open at the end.
     pub open: Option<SimTime>,
-    /// If it reads `writable`: a time without commits that is longer than `within` and than every outage.
+    /// The longest time without commits that would violate it if it counted as an outage; above 1 s.
     pub unseen_stall: Option<SimDuration>,
     /// The first violation.
     pub violation: Option<InvariantViolation>,
