@@ -15,7 +15,7 @@ const INTRODUCTION: &str = "\
 
 # Tables, metrics and events
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes the last three, and `fuzz` only `checks.csv`.
+`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv` and `cells.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 
 Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds each varied key and `cell`.
@@ -30,13 +30,13 @@ const METRICS_INTRODUCTION: &str = "
 
 The time of something that never happened has no value.
 The `share_lag_*` metrics also exist as `mirror_lag_RULE_*`, for [the rules](../findings/lag.md) `jira`, `jira_corrected`, `last_polled`,
-`end_offsets` and `flushed`. A row with two names applies likewise to share groups. Records in flight do not count as being behind.
+`end_offsets` and `flushed`. Where a row has two names, the second is the same metric for share groups. Records in flight do not count as being behind.
 ";
 
 const EVENTS_INTRODUCTION: &str = "
 ## Events
 
-`by` is the leader or the controller's operation. `unclean` says that the new leader may lack committed records, and `defect` names a bug that alone made it eligible.
+`by` says who made a change: the leader, or an operation of the controller. `unclean` says that the new leader may lack committed records, and `defect` names a bug that alone made it eligible.
 A broker that `is_starting` accepts no connections yet. `epoch` and `epoch_on_leader` are the leader epochs of the differing records.
 ";
 
@@ -45,7 +45,7 @@ const TRACES: &str = "
 
     isrlab trace kafka-4485-stall --around isr-shrink
 
-prints every event in a window of one run, or without a window only those above and violations. `--help` lists the filters.
+This prints every event in a time window of one run. Without a window, `trace` prints only the events above and violations. `--help` lists the filters.
 `●` marks an event's node, `○┄▷` a sent message and `├─▶` its arrival. `--format jsonl` prints objects with `time_ms`, `kind` and the fields.
 
 A window adds messages such as `Fetch`, steps of records such as `appended`, and decisions. `fetch-read` shows whether a follower

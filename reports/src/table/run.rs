@@ -202,7 +202,7 @@ struct LagRow<'a> {
     topic: Option<&'a str>,
     /// The partition of the topic, from 0. Empty for a sum.
     partition: Option<usize>,
-    /// The row is the sum, or about the only partition.
+    /// Whether the row covers all partitions that the mirror or share group reads.
     is_total: bool,
     /// The mirror or share group that reads the partition.
     actor: &'a str,
