@@ -15,7 +15,6 @@
   const EPSILON = 1e-6;
 
   const $ = (id) => document.getElementById(id);
-  const el = (tag, properties) => Object.assign(document.createElement(tag), properties);
   const initial = $("start").dataset;
   const backend = isrlab.backends[initial.backend]();
   const clips = new isrlab.ClipLoader(backend, $("tracing"), showCluster);
@@ -599,7 +598,7 @@
   on("fault", "submit", (event) => event.preventDefault());
   on("save", "click", () => {
     const url = URL.createObjectURL(new Blob([state.text], { type: "text/plain" }));
-    el("a", { href: url, download: "mine.toml" }).click();
+    Object.assign(document.createElement("a"), { href: url, download: "mine.toml" }).click();
     setTimeout(() => URL.revokeObjectURL(url), 1000);
   });
   on("open", "change", async ({ target }) => {

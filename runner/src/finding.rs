@@ -16,18 +16,14 @@ pub struct Finding {
     pub kind: CheckKind,
     /// The name of a property or an invariant, or [`EXPECTATION`].
     pub property: String,
-    /// The name of a cause, or the sentence of the expectation; empty for an invariant.
+    /// The name of a cause, or the sentence of the expectation; empty for an invariant, and for `violates` with `at`.
     pub cause: String,
 }
 
 impl Finding {
     /// Returns `None` unless the check is a violated property, invariant or expectation. It may be expected or allowed.
-    pub fn of(check: &Check) -> Option<Finding> {
+    pub fn shown_by(check: &Check) -> Option<Finding> {
         let (property, cause) = match check.kind {
-            // Only `violates` with `at` shows this violation, so a changed run cannot be searched for it.
-            CheckKind::Guarantee if check.status == Status::Allowed && check.cause.is_empty() => {
-                return None;
-            }
             CheckKind::Expectation => (EXPECTATION, &check.name),
             _ => (check.name.as_str(), &check.cause),
         };
@@ -36,6 +32,15 @@ impl Finding {
             property: property.to_owned(),
             cause: cause.clone(),
         })
+    }
+
+    /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows.
+    /// A changed run cannot be searched for that.
+    pub fn of(check: &Check) -> Option<Finding> {
+        let is_momentary = check.kind == CheckKind::Guarantee
+            && check.status == Status::Allowed
+            && check.cause.is_empty();
+        Finding::shown_by(check).filter(|_| !is_momentary)
     }
 
     /// Returns the findings of a run, the most serious first.

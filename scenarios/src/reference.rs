@@ -17,7 +17,7 @@ A scenario is a TOML file that describes a cluster, its faults, and what must ho
 `isrlab schema` prints a [JSON Schema](scenario.schema.json) for editors, with each key's range and further details.
 
 Keys have Kafka's names where Kafka has one, with or without quotes. `--set` replaces a value, as in
-`min.insync.replicas=2`, `link.follower.latency=1ms` or `topic.orders.partitions=6`. `broker.2.KEY` needs a `[[broker]]` table with that id.
+`min.insync.replicas=2`, `link.follower.latency=1ms` or `topic.orders.partitions=6`.
 
 ## Values
 

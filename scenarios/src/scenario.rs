@@ -112,7 +112,7 @@ impl Scenario {
         if in_library || !(looks_like_path || Path::new(reference).exists()) {
             Scenario::from_library(reference)
         } else {
-            Scenario::from_file(Path::new(reference), allow_outside_files)
+            Scenario::from_path(reference, allow_outside_files)
         }
     }
 
@@ -131,15 +131,12 @@ impl Scenario {
         load_text(&entry.origin(), entry.text, InputFiles::default())
     }
 
-    /// Reads a scenario file. Recorded files must be in its folder.
+    /// Reads a scenario file. Without `allow_outside`, recorded files must be in its folder.
     ///
     /// # Errors
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
-    pub fn from_path(path: impl AsRef<Path>) -> Result<Scenario, LoadError> {
-        Scenario::from_file(path.as_ref(), false)
-    }
-
-    fn from_file(path: &Path, allow_outside: bool) -> Result<Scenario, LoadError> {
+    pub fn from_path(path: impl AsRef<Path>, allow_outside: bool) -> Result<Scenario, LoadError> {
+        let path = path.as_ref();
         let inputs = InputFiles {
             folder: path.parent().map(Path::to_owned),
             allow_outside,

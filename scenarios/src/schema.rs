@@ -10,9 +10,10 @@ use std::sync::{LazyLock, OnceLock};
 
 use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{Schema, schema_for};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::file::{INT_MAX, NAME_PATTERN, ScenarioFile};
+use crate::file::{INT_MAX, NAME_PATTERN, ScenarioFile, Settings};
 use crate::suggest::quoted_list;
 
 /// The key that selects the variant of a table.
@@ -102,6 +103,29 @@ fn adapt_to_toml(schema: &mut Schema) {
     if let Some(Value::String(description)) = schema.get_mut("description") {
         let paragraphs = description.split("\n\n").map(|it| it.replace('\n', " "));
         *description = Vec::from_iter(paragraphs).join("\n\n");
+    }
+}
+
+// Reading by name is here because it needs the schema, which is derived from `crate::file`.
+impl Settings {
+    /// Whether the setting is given.
+    ///
+    /// # Panics
+    /// As for [`Settings::get`].
+    pub fn has(&self, name: &str) -> bool {
+        self.get::<toml::Value>(name).is_some()
+    }
+
+    /// Returns a value; `None` if it is absent or not a `T`.
+    ///
+    /// # Panics
+    /// In a debug build, if no table of a scenario has this key.
+    pub fn get<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+        debug_assert!(
+            SchemaNode::tables().any(|table| table.key(name).is_some()),
+            "scenarios have no setting called {name}"
+        );
+        self.0.get(name)?.clone().try_into().ok()
     }
 }
 

@@ -110,6 +110,8 @@ fn a_replay_names_the_violation_that_it_expects_at_one_moment() {
         0,
         &["seed 1 ! ", "candidates-complete is violated as expected"],
     );
+    let json = lab.run_line("isrlab replay run.toml --format json").json();
+    assert_eq!(json["findings"][0]["property"], "candidates-complete");
 }
 
 #[test]

@@ -671,3 +671,25 @@ fn a_parameter_without_its_unit_is_an_error_of_the_override() {
         .code(2)
         .err_has("error: --set");
 }
+
+#[test]
+fn a_run_that_ends_before_a_duplicate_is_undecided() {
+    let text = r#"
+        title = 't'
+        duration = '3s'
+        brokers = 3
+        topic = [{ name = 't', replicas = [1, 2, 3] }]
+        producer = [{ name = 'p', rate = '10/s', enable.idempotence = false }]
+        fault = [
+          { name = 'gc', kind = 'pause', broker = 3, at = '1s', for = '1500ms' },
+          { name = 'kill', kind = 'crash', broker = 1, at = '2s' },
+        ]
+        expect = [{ that = 'once', holds = 'records_duplicated == 0' }]
+    "#;
+    let lab = Lab::new();
+    lab.write("s.toml", text);
+    run_in(&lab, "replay s.toml").out_has("a request could still fail");
+    run_in(&lab, "replay s.toml --duration 20s")
+        .code(1)
+        .out_has("got records_duplicated = 1");
+}

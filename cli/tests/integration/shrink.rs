@@ -295,3 +295,28 @@ fn bad_requests_are_refused() {
     assert_eq!(lab.read("noisy.toml"), NOISY);
     assert!(!lab.path("isrlab-out").exists());
 }
+
+#[test]
+fn a_story_without_waits_follows_the_changed_or_the_named_partition() {
+    let text = r#"
+        title = 't'
+        duration = '20s'
+        brokers = 3
+        topic = [{ name = 'a', replicas = [1, 2] }, { name = 'b', replicas = [1, 3] }]
+        fault = [{ name = 'kill', kind = 'crash', broker = 3, at = '1s' }]
+        expect = [{ that = 'stable', holds = 'isr_shrinks == 0' }]
+    "#;
+    let named = text.replace(
+        "holds = 'isr_shrinks == 0'",
+        "of = 'a-0', events = [{ change = 'election', at = ['5s'] }]",
+    );
+    for (text, opening) in [(text, "Partition b-0"), (&named, "Partition a-0")] {
+        let (scenario, finding) = first_finding(text);
+        let profile = &scenario.profiles()[0];
+        let checks = checks(&scenario, profile).unwrap();
+        let story = Story::of(&scenario, profile, &finding, &checks, false)
+            .unwrap()
+            .text();
+        assert!(story.starts_with(opening), "{story}");
+    }
+}

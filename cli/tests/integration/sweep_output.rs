@@ -1,6 +1,6 @@
 //! Which metrics and figures a sweep shows.
 
-use crate::common::{Lab, SMALL};
+use crate::common::{Lab, SMALL, unwrapped};
 
 #[test]
 fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
@@ -75,3 +75,26 @@ producer = [{ name = "p", rate = "10/s" }]
 fault = [{ name = "gc", kind = "pause", broker = 3, at = "5s", for = "20s" }]
 expect = [{ that = "the follower returns", holds = "isr_flaps >= 1" }]
 "#;
+
+#[test]
+fn one_key_gives_one_table_with_a_row_for_each_profile() {
+    let text = r#"
+        title = 't'
+        duration = '20s'
+        brokers = 3
+        topic = [{ name = 'a', replicas = [1, 2] }, { name = 'b', replicas = [1, 3] }]
+        fault = [{ name = 'kill', kind = 'crash', broker = 3, at = '1s' }]
+        expect = [{ that = 'stable', holds = 'isr_shrinks == 0' }]
+    "#;
+    let lab = Lab::new();
+    lab.write("s.toml", text);
+    let got = lab.run_line(
+        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s",
+    );
+    let table = "(isr_shrinks): profile 8 s 20 s kafka-2.4 1 1 kafka-4.4 0 1";
+    assert!(
+        unwrapped(&got.out.replace('─', "")).contains(table),
+        "{}",
+        got.out
+    );
+}

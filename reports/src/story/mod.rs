@@ -75,17 +75,23 @@ impl Story {
             faults: &scenario.file().faults,
             summary: &summary,
         };
-        // A failed expectation names no partition, so the story follows the longest wait.
         let incidents = violation.is_none().then(|| log.incidents(&spec, &summary));
-        let wait = incidents
+        let worst = incidents
             .into_iter()
             .flatten()
             .flat_map(|incident| incident.episodes)
-            .filter(|episode| episode.impact.wait_ns > 0)
-            .max_by_key(|episode| episode.impact.wait_ns);
-        let partition = (violation.map(|violation| violation.partition.as_str()))
-            .or(wait.as_ref().map(|episode| episode.partition.as_str()))
-            .unwrap_or_default();
+            .max_by_key(|Episode { impact, .. }| {
+                let records = impact.lost.values().sum::<u64>() + impact.duplicated;
+                (impact.wait_ns, records, impact.unavailable_ns)
+            });
+        let partition = &match violation {
+            Some(violation) => violation.partition.clone(),
+            None => named_partition(scenario, run, check)
+                .or_else(|| Some(worst.as_ref()?.partition.clone()))
+                .or_else(|| most_changed_partition(run))
+                .unwrap_or_default(),
+        };
+        let wait = worst.filter(|episode| episode.impact.wait_ns > 0);
         let steps = steps_to(run, check, partition);
         let (drawn, _) = moments(&steps, Weight::Process, 2 * MOMENTS_MAX);
         let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
@@ -120,6 +126,25 @@ impl Story {
         });
         wrapped.join("\n\n") + "\n"
     }
+}
+
+/// Returns the partition in the `of` of a failed expectation.
+fn named_partition(scenario: &Scenario, run: LoggedRun<'_>, check: &Check) -> Option<String> {
+    let mut expectations = scenario.expectations().iter();
+    let subject = expectations
+        .find(|it| it.sentence() == check.name)?
+        .subject()?;
+    let mut names = run.log.layout.partitions.iter().map(ToString::to_string);
+    names.find(|name| name == subject)
+}
+
+/// Returns the first of the partitions with the most ISR and leader changes.
+fn most_changed_partition(run: LoggedRun<'_>) -> Option<String> {
+    let histories = run.log.partitions(run.summary.duration_ns);
+    let index = histories
+        .iter()
+        .position_min_by_key(|it| Reverse(it.changes()))?;
+    Some(run.log.layout.partitions[index].to_string())
 }
 
 /// Returns the index of the partition with this name, or else 0.

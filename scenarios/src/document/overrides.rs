@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use itertools::Itertools;
 use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue};
+use toml::de::{DeArray, DeString, DeTable, DeValue};
 
 use super::merge::shift;
 use super::{join_dotted_keys, label};
@@ -35,13 +35,14 @@ fn replaced_keys(key: &str) -> &'static [&'static str] {
 /// the file that the override removes. `start` is the offset of its layer.
 pub(super) fn apply<'a>(
     root: &mut DeTable<'a>,
-    key: &str,
+    key: &'a str,
     value: &'a str,
     start: usize,
     sources: &Sources,
 ) -> Result<Vec<String>, Problem> {
     let key_span = start..start + key.len();
     let offset = key_span.end + 1 + value.len() - value.trim_start().len();
+    add_broker_table(root, key, &key_span);
     let mut target = find_target(root, key, &key_span).map_err(|help| {
         Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
             .accepted(ACCEPTED)
@@ -67,6 +68,29 @@ pub(super) fn apply<'a>(
         value,
     );
     Ok(notes)
+}
+
+/// With `brokers = N`, adds the table that a key `broker.ID.KEY` needs. Its id is checked later.
+fn add_broker_table<'a>(root: &mut DeTable<'a>, key: &'a str, span: &Range<usize>) {
+    let Some(("broker", id, _)) = key.splitn(3, '.').collect_tuple() else {
+        return;
+    };
+    let has_table = named_tables(root, "broker")
+        .iter()
+        .any(|(name, _)| name == id);
+    if has_table || !root.contains_key("brokers") || id.parse::<u32>().is_err() {
+        return;
+    }
+    let name = |text| Spanned::new(span.clone(), DeString::Borrowed(text));
+    let value = |value| Spanned::new(span.clone(), value);
+    let id = parse_value(id, span.start + "broker.".len(), None);
+    let table = DeTable::from_iter([(name("id"), id)]);
+    let tables = root
+        .entry(name("broker"))
+        .or_insert(value(DeValue::Array(DeArray::new())));
+    if let DeValue::Array(tables) = tables.get_mut() {
+        tables.push(value(DeValue::Table(table)));
+    }
 }
 
 /// Whether a key takes a string that may look like another TOML value, such as the version `3.9`.

@@ -175,6 +175,11 @@ impl Expectation {
         &self.sentence
     }
 
+    /// Returns the value of `of`, such as the name of a partition.
+    pub fn subject(&self) -> Option<&str> {
+        self.subject.as_deref()
+    }
+
     /// Returns its index among the `[[expect]]` tables, from 0.
     pub fn index(&self) -> usize {
         self.index

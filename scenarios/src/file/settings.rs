@@ -11,7 +11,6 @@ use isrlab_sim::protocol::settings::ReplicationSettings;
 use isrlab_sim::protocol::share::ShareSettings;
 use isrlab_sim::protocol::timestamp::TimestampType;
 use schemars::JsonSchema;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -33,16 +32,6 @@ impl Settings {
     /// Returns the fields of a struct such as [`ReplicationSettings`]; nothing if it is not a table in TOML.
     pub fn of(values: &impl Serialize) -> Self {
         Self(Table::try_from(values).unwrap_or_default())
-    }
-
-    /// Whether the setting is given.
-    pub fn has(&self, name: &str) -> bool {
-        self.0.contains_key(name)
-    }
-
-    /// Returns a value; `None` if it is absent or not a `T`.
-    pub fn get<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-        self.0.get(name)?.clone().try_into().ok()
     }
 
     /// Adds or replaces a value. `None` removes the setting. Another value that TOML cannot hold

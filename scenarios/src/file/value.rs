@@ -133,7 +133,7 @@ pub struct ClientVersion(pub ClientProfile);
 scalar! {
     impl [] ClientVersion;
     read {
-        Value::String(text) => text.parse().map(Self).map_err(|_| invalid(&text, "is not a version")),
+        Value::String(text) => text.parse().map(Self).map_err(|_| invalid(&text, "is not a known client release")),
     }
     write |version| version.0.name.into();
     schema {

@@ -23,7 +23,7 @@ fn every_case_behaves_like_kafka() {
             .next()
             .and_then(|line| line.strip_prefix("# refused: "))
         {
-            let refused = Scenario::from_path(&file)
+            let refused = Scenario::from_path(&file, false)
                 .err()
                 .map(|error| error.to_string());
             if !refused.as_ref().is_some_and(|error| error.contains(reason)) {
@@ -31,7 +31,7 @@ fn every_case_behaves_like_kafka() {
             }
             continue;
         }
-        let scenario = Scenario::from_path(&file).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = Scenario::from_path(&file, false).unwrap_or_else(|error| panic!("{error}"));
         for profile in scenario.profiles() {
             wrong += &unmet_expectations(&scenario, profile, scenario.seed());
         }

@@ -8,7 +8,7 @@ use isrlab_sim::cluster::spec::{Arrivals, RecordedArrival};
 use isrlab_sim::engine::SimTime;
 
 fn message(path: &Path) -> String {
-    Scenario::from_path(path).unwrap_err().to_string()
+    Scenario::from_path(path, false).unwrap_err().to_string()
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn folders_large_files_and_other_encodings_are_refused() {
     assert!(message(&large).contains("is larger than"));
     let latin = folder.path().join("latin.toml");
     fs::write(&latin, b"title = \"t\"\nabout = \"caf\xe9\"\n").unwrap();
-    let error = Scenario::from_path(&latin).unwrap_err();
+    let error = Scenario::from_path(&latin, false).unwrap_err();
     assert_eq!(
         error.position,
         Some(Position {
@@ -63,7 +63,7 @@ fn recorded(csv: &[u8]) -> Result<Scenario, String> {
     let file = folder.path().join("s.toml");
     fs::write(&file, RECORDED).unwrap();
     fs::write(folder.path().join("arrivals.csv"), csv).unwrap();
-    Scenario::from_path(&file).map_err(|error| error.to_string())
+    Scenario::from_path(&file, false).map_err(|error| error.to_string())
 }
 
 #[test]

@@ -296,3 +296,22 @@ fn an_error_in_a_varied_value_names_vary() {
         assert_eq!(scenario.at(&[(&axis, 0)]).unwrap_err().file, "--vary");
     }
 }
+
+#[test]
+fn a_counted_broker_needs_no_table() {
+    let text =
+        "title = 't'\nduration = '1s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1] }]";
+    let scenario = Scenario::parse(text, "t.toml").unwrap();
+    let edits = [
+        ("broker.2.num.io.threads", "1"),
+        ("broker.2.startup.time", "1s"),
+        ("broker.3.num.io.threads", "2"),
+    ];
+    let brokers = spec(&set(&scenario, &edits).unwrap()).brokers;
+    assert_eq!(
+        Vec::from_iter(brokers.iter().map(|it| it.io_threads)),
+        [8, 1, 2]
+    );
+    let error = set(&scenario, &[("broker.4.num.io.threads", "1")]).unwrap_err();
+    assert!(error.contains("an id from 1 to 3"), "{error}");
+}

@@ -165,3 +165,10 @@ fn setting_a_documented_default_changes_nothing() {
     }
     assert!(compared > 50, "{compared}");
 }
+
+#[test]
+#[cfg(debug_assertions)]
+#[should_panic(expected = "no setting called linger.mss")]
+fn reading_a_misspelt_setting_panics() {
+    isrlab_scenarios::file::Settings::default().has("linger.mss");
+}

@@ -117,7 +117,10 @@ fn policy(case: &Case) -> TimestampPolicy {
     } else {
         TimestampRules::V2024
     };
-    let limits = case.difference_max_ms.map(TimestampLimits::symmetric);
+    let limits = case.difference_max_ms.map(|max| TimestampLimits {
+        before_max: max,
+        after_max: max,
+    });
     TimestampPolicy {
         rules,
         timestamp_type: case.topic_timestamp_type.parse().unwrap(),

@@ -17,5 +17,5 @@ fn in_repository(path: &str) -> PathBuf {
 
 fn harness_scenario(name: &str) -> Scenario {
     let path = format!("kafka/validation/scenarios/{name}.toml");
-    Scenario::from_path(in_repository(&path)).unwrap()
+    Scenario::from_path(in_repository(&path), false).unwrap()
 }

@@ -74,7 +74,11 @@ fn load(group: &str, id: &str) -> Run {
     let recording: Recording = serde_json::from_str(&json).unwrap();
     let scenario = match group {
         "faults" => harness_scenario(&recording.name),
-        _ => Scenario::from_path(folder(group).join(format!("{}.toml", recording.name))).unwrap(),
+        _ => Scenario::from_path(
+            folder(group).join(format!("{}.toml", recording.name)),
+            false,
+        )
+        .unwrap(),
     };
     Run {
         id: id.to_owned(),

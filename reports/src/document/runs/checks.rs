@@ -41,7 +41,7 @@ pub(crate) fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
 /// Returns each finding with its checks in all cells, the most serious first.
 pub(crate) fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
     let totals = problems(results).into_iter().flatten();
-    grouped(totals.filter_map(|total| Some((Finding::of(&total.check)?, total))))
+    grouped(totals.filter_map(|total| Some((Finding::shown_by(&total.check)?, total))))
 }
 
 pub(crate) fn blocks(results: &Results) -> Vec<Block> {

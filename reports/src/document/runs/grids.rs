@@ -125,46 +125,51 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
 }
 
 /// Returns a table for each group of profiles with equal texts, or a sentence if all its cells are equal.
+/// With one key, the groups are the rows of one table.
 fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) -> Vec<Block> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
-    let profiles = grid.by_profile().into_iter().map(|(profile, cells)| {
+    let groups = grouped(grid.by_profile().into_iter().map(|(profile, cells)| {
         (
             BTreeMap::from_iter(cells.iter().map(|cell| (grid.point(cell), text(cell)))),
             profile,
         )
-    });
+    }));
     let mut blocks = vec![Block::Note(format!("{title}:"))];
-    for (texts, profiles) in grouped(profiles) {
-        let profiles = listed(profiles);
-        if let Ok(text) = texts.values().all_equal_value()
+    for groups in groups.chunk_by(|_, _| down.is_empty()) {
+        let profiles = listed(groups.iter().flat_map(|(_, profiles)| profiles));
+        let mut texts = groups.iter().flat_map(|(texts, _)| texts.values());
+        if let Ok(text) = texts.all_equal_value()
             && grid.results.is_complete()
         {
             blocks.push(Block::Text(format!("{profiles}: {text} in every cell")));
             continue;
         }
-        let mut table = TableBuilder::new(
-            title,
-            down.iter()
-                .map(Quantity::ascending)
-                .multi_cartesian_product()
-                .take(ROWS_MAX),
-        );
-        table.text(&profiles, |row| {
-            down.iter()
-                .zip(row)
-                .map(|(key, &value)| &key.values[value])
-                .join(", ")
-        });
+        let rows = down
+            .iter()
+            .map(Quantity::ascending)
+            .multi_cartesian_product()
+            .take(ROWS_MAX);
+        let mut table = TableBuilder::new(title, rows.cartesian_product(groups));
+        if down.is_empty() {
+            table.text("profile", |(_, (_, profiles))| listed(profiles));
+        } else {
+            table.text(&profiles, |(row, _)| {
+                down.iter()
+                    .zip(row)
+                    .map(|(key, &value)| &key.values[value])
+                    .join(", ")
+            });
+        }
         for column in across.ascending().into_iter().take(COLUMNS_MAX) {
-            table.number(&across.values[column], |row| {
+            table.number(&across.values[column], |(row, (texts, _))| {
                 texts
                     .get(&[&row[..], &[column]].concat())
                     .map_or("?", String::as_str)
                     .into()
             });
         }
-        let more =
-            grid.results.plan.points() - table.table.row_count() * (table.table.columns.len() - 1);
+        let shown = table.table.row_count() * (table.table.columns.len() - 1);
+        let more = groups.len() * grid.results.plan.points() - shown;
         blocks.push(table.build());
         if more > 0 {
             blocks.push(Block::Note(format!(

@@ -102,14 +102,6 @@ impl TimestampLimits {
         before_max: TimeMs::MAX,
         after_max: TimeMs::MAX,
     };
-
-    /// `message.timestamp.difference.max.ms`: the same both ways.
-    pub const fn symmetric(difference_max: TimeMs) -> Self {
-        TimestampLimits {
-            before_max: difference_max,
-            after_max: difference_max,
-        }
-    }
 }
 
 /// The inclusive range of timestamps that a policy accepts at one time.
@@ -282,7 +274,10 @@ mod tests {
     fn only_kafkas_own_differences_wrap_around() {
         let now = 1_600_000_000_000;
         let limited = |rules| TimestampPolicy {
-            limits: TimestampLimits::symmetric(TimeMs(1000)),
+            limits: TimestampLimits {
+                before_max: TimeMs(1000),
+                after_max: TimeMs(1000),
+            },
             ..TimestampPolicy::new(rules)
         };
         // now − Long.MIN is beyond 64 bits and wraps to a negative number: "1.6e12 after".

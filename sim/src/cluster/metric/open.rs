@@ -83,8 +83,21 @@ impl Metric {
                     "an outage that can lose records was not over",
                 )
             }
+            "records_duplicated"
+            | "mirror_records_duplicated"
+            | "records_failed_but_written"
+            | "request_retries"
+            | "request_timeouts" => (
+                summary.ends_before_change || records.stuck > 0,
+                "a request could still fail and be sent again",
+            ),
+            "leader_changes"
+            | "records_diverged"
+            | "records_read_again"
+            | "records_missed"
+            | "consumer_offsets_back"
+            | "mirror_records_skipped" => (summary.ends_before_election, PENDING_CHANGE),
             // The ISR of a dead broker has not shrunk yet.
-            "leader_changes" => (summary.ends_before_election, PENDING_CHANGE),
             "isr_shrinks"
             | "isr_shrinks_by_leader"
             | "isr_left_at_end"
