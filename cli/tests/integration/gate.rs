@@ -637,6 +637,27 @@ fn only_a_stall_under_the_premise_counts_and_no_other_outage_hides_it() {
 }
 
 #[test]
+fn a_stall_counts_with_a_following_outage_at_the_end_and_in_a_premise() {
+    let lab = lab();
+    // Commits stall from 21 s to 51 s.
+    let text = lab.read("cut-follower.toml").replace("16s", "25s");
+    let crash = "fault = [{ name = 'crash', kind = 'crash', broker = 1, at = '44s', restart.after = '10s' }, ";
+    for text in [
+        text.replace("fault = [", crash),
+        text.replace("70s", "45s"),
+        text.replace(
+            r#"condition = "writable", within = "25s""#,
+            "premise = '!writable', condition = 'time < 40s'",
+        ),
+    ] {
+        lab.write("s.toml", text);
+        run_in(&lab, "replay s.toml --strict --set rule.wait=15s")
+            .code(3)
+            .out_has("a leader committed no record for");
+    }
+}
+
+#[test]
 fn a_limit_on_timestamps_is_undecided_before_an_election() {
     let lab = lab();
     lab.write(

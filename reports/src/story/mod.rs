@@ -80,9 +80,9 @@ impl Story {
             .into_iter()
             .flatten()
             .flat_map(|incident| incident.episodes)
-            .max_by_key(|Episode { impact, .. }| {
+            .min_by_key(|Episode { impact, .. }| {
                 let records = impact.lost.values().sum::<u64>() + impact.duplicated;
-                (impact.wait_ns, records, impact.unavailable_ns)
+                Reverse((impact.wait_ns, records, impact.unavailable_ns))
             });
         let partition = &match violation {
             Some(violation) => violation.partition.clone(),

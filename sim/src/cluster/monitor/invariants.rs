@@ -395,7 +395,7 @@ struct Check {
     is_violated: Vec<bool>,
     /// By partition; empty without `within`.
     failing: Vec<Failing>,
-    /// By partition: the start of an open stall; see [`Check::track_stall`]. Empty unless the condition reads `writable`.
+    /// By partition: the start of an open stall; see [`Check::track_stall`]. Empty unless the invariant reads `writable`.
     stalled_since: Vec<Option<SimTime>>,
     /// The longest such stall up to the last evaluation.
     stall_max: SimDuration,
@@ -454,12 +454,14 @@ impl Check {
 
         reading.assumes_outage = true;
         let would_fail = |slot| self.truth(&Reading { slot, ..reading }, watch) == Truth::Fails;
-        if let Some(leader) = record.leader
-            && record.has_acks_all
-            && record.behind_since[leader] <= now
-            && slots.iter().any(would_fail)
-        {
-            self.stalled_since[index] = Some(since.max(record.behind_since[leader]));
+        let blocked_since = match record.leader {
+            // An outage continues a stall, also under another leader.
+            _ if !record.is_writable(now) => since,
+            Some(leader) if record.has_acks_all => since.max(record.behind_since[leader]),
+            _ => return,
+        };
+        if blocked_since <= now && slots.iter().any(would_fail) {
+            self.stalled_since[index] = Some(blocked_since);
         }
     }
 
@@ -528,34 +530,25 @@ impl InvariantChecker {
     /// Returns `None` if the cluster has no invariants.
     pub(crate) fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
         use StateQuantity::{SinceCaughtUp, Time, Writable};
-        let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| {
-            Check {
-                groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
-                is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
-                reads_time: quantities(invariant)
-                    .any(|it| matches!(it, Time | SinceCaughtUp | Writable)),
-                is_violated: vec![false; partitions],
-                failing: vec![
-                    Failing::default();
-                    invariant.within.as_ref().map_or(0, |_| partitions)
-                ],
-                stalled_since: if invariant
-                    .condition
-                    .quantities()
-                    .any(|it| it == Observed::State(Writable))
-                {
-                    vec![None; partitions]
-                } else {
-                    Vec::new()
-                },
-                stall_max: SimDuration::ZERO,
-                result: InvariantResult {
-                    name: invariant.name.clone(),
-                    text: invariant.text.clone(),
-                    ..InvariantResult::default()
-                },
-                invariant: invariant.clone(),
-            }
+        let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| Check {
+            groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
+            is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
+            reads_time:
+                quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp | Writable)),
+            is_violated: vec![false; partitions],
+            failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
+            stalled_since: if quantities(invariant).any(|it| it == Writable) {
+                vec![None; partitions]
+            } else {
+                Vec::new()
+            },
+            stall_max: SimDuration::ZERO,
+            result: InvariantResult {
+                name: invariant.name.clone(),
+                text: invariant.text.clone(),
+                ..InvariantResult::default()
+            },
+            invariant: invariant.clone(),
         }));
         let groups = checks.iter().map(|it| it.groups).reduce(|a, b| a | b)?;
         let faults = spec.faults.iter().map(|fault| ActiveFault {
@@ -657,14 +650,14 @@ impl InvariantChecker {
             let within = check.invariant.within.as_ref();
             let within_ms = within.map_or(0, |it| it.evaluate(&|_| lag_time_ms));
             let limit = SimDuration::from_millis(within_ms.max(0) as u64).max(HW_STALL_THRESHOLD);
-            let open_stalls = check
-                .stalled_since
-                .iter()
-                .flatten()
-                .map(|&since| end - since);
-            let stall = open_stalls.fold(check.stall_max, Ord::max);
+            let oldest_open = check.stalled_since.iter().flatten().min();
+            // A stall that has not ended can exceed any limit.
+            let open_stall = oldest_open
+                .map(|&since| end - since)
+                .filter(|&it| it > HW_STALL_THRESHOLD);
+            let stall = open_stall.max((check.stall_max > limit).then_some(check.stall_max));
             InvariantResult {
-                unseen_stall: (stall > limit).then(|| SimDuration::from_millis(stall.as_millis())),
+                unseen_stall: stall.map(|it| SimDuration::from_millis(it.as_millis())),
                 open: open.map(|&(since, _)| since).min(),
                 ..check.result.clone()
             }

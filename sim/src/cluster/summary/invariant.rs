@@ -15,7 +15,7 @@ pub struct InvariantResult {
     pub was_undecided: bool,
     /// The start of the oldest `within` period that was open at the end.
     pub open: Option<SimTime>,
-    /// The longest time without commits that would violate it if it counted as an outage; above 1 s.
+    /// The longest time without commits that could violate it if it counted as an outage; above 1 s.
     pub unseen_stall: Option<SimDuration>,
     /// The first violation.
     pub violation: Option<InvariantViolation>,
