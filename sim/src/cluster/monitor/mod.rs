@@ -331,7 +331,7 @@ impl Monitor {
                 let since = &mut record.behind_since[replica.slot()];
                 *since = now.min(*since);
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
-                record.progress.on_append(now);
+                record.progress.on_append(replica.slot(), now);
                 self.retries.on_append(batch, term, end - 1);
                 self.judge_retry(batch, false, out);
                 self.publish(
@@ -374,7 +374,8 @@ impl Monitor {
                 ..
             } => {
                 let offset = state.follower(slot).log_end_offset;
-                self.partitions[partition].progress.on_fetch(slot, offset);
+                let progress = &mut self.partitions[partition].progress;
+                progress.on_fetch(state.slot(), slot, offset);
                 stats.lag_messages_max = stats.lag_messages_max.max(log.log_end_offset - offset);
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;

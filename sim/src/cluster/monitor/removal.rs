@@ -17,6 +17,8 @@ use crate::protocol::{
 type Leader = PartitionLeader<REPLICAS_MAX>;
 
 /// The progress of the followers of a partition's latest leader. Appends and fetches use the same cache line.
+///
+/// A former leader can still append and serve fetches. Those do not count.
 #[derive(Clone, Debug, Default)]
 #[repr(C)]
 pub(super) struct Progress {
@@ -46,13 +48,17 @@ impl Progress {
     }
 
     #[inline]
-    pub(crate) fn on_append(&mut self, now: SimTime) {
-        self.appended_at = now;
+    pub(crate) fn on_append(&mut self, leader: ReplicaSlot, now: SimTime) {
+        if leader == self.leader {
+            self.appended_at = now;
+        }
     }
 
     #[inline]
-    pub(crate) fn on_fetch(&mut self, follower: ReplicaSlot, offset: Offset) {
-        self.fetched[follower] = self.fetched[follower].max(offset);
+    pub(crate) fn on_fetch(&mut self, leader: ReplicaSlot, follower: ReplicaSlot, offset: Offset) {
+        if leader == self.leader {
+            self.fetched[follower] = self.fetched[follower].max(offset);
+        }
     }
 
     /// Returns the ISR members that have lacked a record for more than `lag_max` ms. Call it at each check.
@@ -175,8 +181,11 @@ mod tests {
         let mut progress = Progress::new(&leader(0), SimTime::ZERO);
         (1..100).find(|&second| {
             let now = SimTime::from_secs(second as u64);
-            progress.on_append(SimTime::from_millis(now.as_millis() - 500));
-            progress.on_fetch(1, fetch_offset(second));
+            progress.on_append(0, SimTime::from_millis(now.as_millis() - 500));
+            progress.on_fetch(0, 1, fetch_offset(second));
+            // The follower keeps up with a former leader.
+            progress.on_append(2, now);
+            progress.on_fetch(2, 1, second);
             second % 5 == 0
                 && !progress
                     .overdue(&leader(second), now, TimeMs(10_000))
