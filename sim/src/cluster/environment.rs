@@ -387,8 +387,10 @@ impl Effects for NodeEffects<'_> {
         proposal: &Proposal,
     ) -> Result<AlteredPartition, ControllerError> {
         let (broker, now) = (self.broker(), self.now());
-        let is_reachable = self.environment.network.zookeeper_arrival(broker, now)
-            <= now + self.config.heartbeat_interval();
+        let connection = ConnectionId::to_controller(broker);
+        let is_reachable = self.unreachable_until(connection).is_none()
+            && self.environment.network.zookeeper_arrival(broker, now)
+                <= now + self.config.heartbeat_interval();
         let zookeeper = self
             .zookeeper
             .as_mut()

@@ -739,6 +739,31 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
 }
 
 #[test]
+fn a_leader_that_is_cut_off_from_zookeeper_cannot_expand_the_isr() {
+    let cut = |other, at_ms, length_ms| FaultSpec {
+        at: SimTime::from_millis(at_ms),
+        ..fault(FaultSpec {
+            kind: FaultKind::Partition,
+            from: vec![Node::Broker(1)],
+            to: vec![other],
+            both_ways: true,
+            length: ms(length_ms),
+            ..FaultSpec::default()
+        })
+    };
+    let mut spec = six_partitions("kafka-2.6", 90);
+    // Broker 2 leaves the ISR, and is back while the leader cannot reach ZooKeeper.
+    spec.faults = vec![
+        cut(Node::Broker(2), 10_000, 50_000),
+        cut(Node::Controller, 59_000, 5_000),
+    ];
+    let (recorder, _) = simulate(&spec, 1);
+    let back = recorder.last_isr_change.as_millis();
+    assert!((64_000..64_600).contains(&back), "back at {back}");
+    assert!(!recorder.refused.is_empty());
+}
+
+#[test]
 fn with_zookeeper_every_fault_heals() {
     let broker = BrokerRef::Id(1);
     let restart_after = Some(ms(15_000));
