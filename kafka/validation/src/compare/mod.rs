@@ -74,16 +74,10 @@ impl Prediction {
                     .iter()
                     .map(|run| run.get(name).unwrap_or(&Value::Null)),
             );
-            let example = [real]
-                .into_iter()
-                .chain(seeds.clone())
-                .find(|it| !it.is_null())?;
+            let has_occurred = !real.is_null() || seeds.iter().any(|it| !it.is_null());
             let is_event = name.ends_with("_first_ms") || name.ends_with("_last_ms");
-            let origin_ms = example
-                .as_f64()
-                .filter(|_| is_event)
-                .map_or(0.0, |at| self.fault_before(at));
-            Some(row(name, real, &seeds, origin_ms))
+            let origin_of = |ms| if is_event { self.fault_before(ms) } else { 0.0 };
+            has_occurred.then(|| row(name, real, &seeds, origin_of))
         });
         rows.collect()
     }
@@ -101,44 +95,56 @@ impl Prediction {
     }
 }
 
-/// All numbers count from `origin_ms`.
-fn row(name: &str, real: &Value, seeds: &[&Value], origin_ms: f64) -> Row {
-    let number = |value: &Value| Some(value.as_f64()? - origin_ms);
-    let text = |value: &Value| match number(value) {
-        Some(number) => number.to_string(),
-        None => value.as_str().unwrap_or("never").to_owned(),
-    };
-    let numbers = seeds.iter().filter_map(|it| number(it));
-    let range = numbers
-        .clone()
-        .reduce(f64::min)
-        .zip(numbers.reduce(f64::max));
+/// `origin_of` returns the time in ms from which a number counts. Seeds with different origins form separate ranges,
+/// so that a time between the reactions to two faults does not agree.
+fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f64) -> Row {
+    let mut numbers = Vec::from_iter(seeds.iter().filter_map(|it| it.as_f64()));
+    numbers.sort_by(f64::total_cmp);
+    let example = real.as_f64().or(numbers.first().copied());
+    let origin_ms = example.map_or(0.0, &origin_of);
+    let groups = numbers.chunk_by(|one, other| origin_of(*one) == origin_of(*other));
+    let ranges = Vec::from_iter(groups.map(|group| (group[0], group[group.len() - 1])));
     let margin_min = if name.contains("_ms") {
         MARGIN_MIN_MS
     } else {
         0.0
     };
-    let margin = |end: f64| (end.abs() * MARGIN).max(margin_min);
-    let agrees = match number(real).zip(range) {
-        Some((real, (low, high))) => (low - margin(low)..=high + margin(high)).contains(&real),
+    let margin = |end: f64| ((end - origin_ms).abs() * MARGIN).max(margin_min);
+    let agrees = match real.as_f64() {
+        Some(real) => ranges
+            .iter()
+            .any(|&(low, high)| (low - margin(low)..=high + margin(high)).contains(&real)),
         None => seeds.contains(&real),
     };
 
-    let texts = BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
-    let (range, width) = match range {
-        Some((low, high)) if low < high => {
-            let percent = 100.0 * (high - low) / high.max(-low);
-            (Some(format!("{low} to {high}")), format!("{percent:.0} %"))
-        }
-        Some((only, _)) => (Some(only.to_string()), "0 %".to_owned()),
-        None if texts.len() == 1 => (None, "1 value".to_owned()),
-        None => (None, format!("{} values", texts.len())),
+    let text = |value: &Value| match value.as_f64() {
+        Some(number) => (number - origin_ms).to_string(),
+        None => value.as_str().unwrap_or("never").to_owned(),
     };
+    let texts = BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
+    let width = match ranges[..] {
+        [] if texts.len() == 1 => "1 value".to_owned(),
+        [] => format!("{} values", texts.len()),
+        [(low, high)] if low < high => {
+            let percent = 100.0 * (high - low) / (high - origin_of(low));
+            format!("{percent:.0} %")
+        }
+        [_] => "0 %".to_owned(),
+        _ => format!("{} ranges", ranges.len()),
+    };
+    let ranges = ranges.iter().map(|&(low, high)| {
+        let own_origin_ms = origin_of(low);
+        let mut range = (low - own_origin_ms).to_string();
+        if low < high {
+            range += &format!(" to {}", high - own_origin_ms);
+        }
+        if own_origin_ms != origin_ms {
+            range += &format!(" after {} s", own_origin_ms / 1e3);
+        }
+        range
+    });
     let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
-    let parts = range
-        .into_iter()
-        .chain(texts.into_iter().take(TEXTS_MAX))
-        .chain(more);
+    let parts = ranges.chain(texts.into_iter().take(TEXTS_MAX)).chain(more);
     let (real, simulated) = (text(real), Vec::from_iter(parts).join(" or "));
     let origin = (origin_ms > 0.0).then(|| format!(" after {} s", origin_ms / 1e3));
     Row {
@@ -169,7 +175,7 @@ mod tests {
     fn one_rule_decides_every_row() {
         let agree = |name, seeds: [i64; 2], origin_ms, reals: [i64; 4]| {
             let seeds = seeds.map(Value::from);
-            reals.map(|real| row(name, &real.into(), &seeds.each_ref(), origin_ms).agrees)
+            reals.map(|real| row(name, &real.into(), &seeds.each_ref(), |_| origin_ms).agrees)
         };
         for results in [
             agree("count", [100, 200], 0.0, [84, 85, 230, 231]),
@@ -187,8 +193,22 @@ mod tests {
         let values = [Value::Null, 0.into(), "a".into(), "b".into()];
         for real in &values {
             for seed in &values {
-                assert_eq!(row("at_ms", real, &[seed], 0.0).agrees, real == seed);
+                assert_eq!(row("at_ms", real, &[seed], |_| 0.0).agrees, real == seed);
             }
         }
+    }
+
+    #[test]
+    fn a_time_between_the_reactions_to_two_faults_does_not_agree() {
+        let seeds = [37_200, 37_900, 77_000, 79_000].map(Value::from);
+        let origin_of = |ms| if ms < 70_000.0 { 30_000.0 } else { 70_000.0 };
+        let rows = [37_500, 50_000, 71_000, 78_000]
+            .map(|real| row("at_ms", &real.into(), &seeds.each_ref(), origin_of));
+        assert_eq!(
+            rows.each_ref().map(|row| row.agrees),
+            [true, false, false, true]
+        );
+        assert_eq!(rows[3].name, "at_ms after 70 s");
+        assert_eq!(rows[3].simulated, "7200 to 7900 after 30 s or 7000 to 9000");
     }
 }

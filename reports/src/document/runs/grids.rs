@@ -37,7 +37,7 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
             }
             Outcome::Failed | Outcome::Bug => "✗",
             Outcome::Incomplete | Outcome::NothingRan => "?",
-            Outcome::Skipped => "untested",
+            Outcome::Skipped => "undecided",
             _ if cell.metric("records_lost").max() > Some(0.0) => "pass with loss",
             _ => "pass",
         };
