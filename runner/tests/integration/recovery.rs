@@ -4,8 +4,8 @@ use isrlab_scenarios::file::*;
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Recovery;
-use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::{Acks, IsrProfile};
 use proptest::prelude::*;
 
 use crate::common::*;
@@ -45,6 +45,11 @@ fn burst() -> impl Strategy<Value = Case> {
             file.settings
                 .get_or_insert_default()
                 .set("min.insync.replicas", None::<u32>);
+            // Before KAFKA-7152 an idle follower flaps if its fetches are more than the lag time apart.
+            if case.spec().profile.isr_profile != IsrProfile::EqualLeo {
+                let settings = file.settings.get_or_insert_default();
+                settings.set("replica.lag.time.max.ms", <Duration>::from_millis(1_500));
+            }
             for producer in &mut file.producers {
                 stop_arrivals(producer, SimDuration::from_secs(9));
                 // A long queue behind one slow connection would not drain before the end.
@@ -84,8 +89,8 @@ fn failures() -> impl Strategy<Value = Case> {
     ];
     cases(with_keys(&unsafe_base(&kinds), &keys), profiles()).prop_map(|case| {
         case.edit(|file| {
-            // With this defect a follower that is ahead of its leader stops permanently.
-            file.fixed = vec![Defect::Kafka3410];
+            // These defects keep a follower out of the ISR permanently.
+            file.fixed = vec![Defect::Kafka3410, Defect::Kafka2729];
             for producer in &mut file.producers {
                 producer.settings.set("acks", Acks::All);
                 // Small requests can pile up for longer than the rest of the run.
