@@ -241,16 +241,16 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
             Status::Undecided,
             format!("the run ended within its time limit, with the condition false since {since}"),
         ),
-        _ if result.is_tested => match result.unseen_stall {
+        _ => match result.unseen_stall {
             Some(stall) => (
                 Status::Undecided,
                 format!(
                     "a leader committed no record for {stall}, but `writable` shows only outages"
                 ),
             ),
-            None => (Status::Held, format!("{} held{known}", result.text)),
+            None if result.is_tested => (Status::Held, format!("{} held{known}", result.text)),
+            None => (Status::NotTested, format!("its premise never held{known}")),
         },
-        _ => (Status::NotTested, format!("its premise never held{known}")),
     };
     let violation = result.violation.clone().map(|first| Violation {
         allowed_by: None,

@@ -658,6 +658,47 @@ fn a_stall_counts_with_a_following_outage_at_the_end_and_in_a_premise() {
 }
 
 #[test]
+fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
+    let lab = lab();
+    let text = r#"
+        title = "A slow follower under a new leader"
+        duration = "90s"
+        brokers = 3
+        compare = "kafka-4.4"
+        settings = { min.insync.replicas = 2, replica.lag.time.max.ms = "10s" }
+        topic = [{ name = "t", replicas = [1, 2, 3] }]
+        producer = [{ name = "app", rate = "20/s" }]
+        fault = [
+          { name = "crash", kind = "crash", broker = 1, at = "20s" },
+          { name = "slow", kind = "slow-disk", broker = 3, extra = "8s", at = "19s", for = "12s" },
+        ]
+        invariant = [{ name = "i", condition = "writable", within = "12s" }]
+    "#;
+    let delayed = text.replace(
+        r#""slow-disk", broker = 3"#,
+        "'link-delay', client.broker = 3, broker = 2",
+    );
+    // The election takes less than 12 s, but the first commit follows 8 s later.
+    for text in [text, &delayed] {
+        lab.write("s.toml", text);
+        run_in(&lab, "replay s.toml --strict")
+            .code(3)
+            .out_has("a leader committed no record for");
+        lab.write(
+            "s.toml",
+            text.replace(r#"within = "12s""#, "within = '20s'"),
+        );
+        run_in(&lab, "replay s.toml --strict").code(0);
+    }
+    lab.write("s.toml", text);
+    run_in(
+        &lab,
+        "sweep s.toml --vary fault.slow.extra=1s,8s --vary replica.lag.time.max.ms=10s,20s",
+    )
+    .out_has("1 s pass pass 8 s undecided undecided");
+}
+
+#[test]
 fn a_limit_on_timestamps_is_undecided_before_an_election() {
     let lab = lab();
     lab.write(

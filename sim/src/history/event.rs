@@ -276,7 +276,7 @@ pub enum Evidence {
     FaultApplied {
         /// The index of the fault in the scenario.
         fault: usize,
-        /// False if it changed nothing, as with a pause of a stopped broker.
+        /// False if it changed nothing at its start, as with a pause of a stopped broker.
         has_effect: bool,
     },
     /// The cluster need not recover until the matching `DisturbanceEnded`, as during a fault.

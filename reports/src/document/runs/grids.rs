@@ -2,9 +2,9 @@
 //!
 //! The last key runs across, and the others down.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_runner::{CellResult, HEADLINES, Outcome, Results};
+use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Status};
 use itertools::Itertools;
 
 use crate::document::{Block, Section, TableBuilder};
@@ -30,6 +30,13 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
     let seeds = grid.results.plan.seeds.count;
     let has_seeds = seeds > 1 && !(all_pass && grid.is_large());
     let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
+    let undecided_cells: BTreeSet<_> = grid
+        .results
+        .checks
+        .iter()
+        .filter(|total| total.check.status == Status::Undecided)
+        .filter_map(|total| total.cell)
+        .collect();
     let outcome = |cell: &CellResult| {
         let text = match cell.outcome {
             Outcome::Failed | Outcome::Bug if has_seeds => {
@@ -37,7 +44,8 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
             }
             Outcome::Failed | Outcome::Bug => "✗",
             Outcome::Incomplete | Outcome::NothingRan => "?",
-            Outcome::Skipped => "undecided",
+            Outcome::Skipped if undecided_cells.contains(&cell.cell) => "undecided",
+            Outcome::Skipped => "untested",
             _ if cell.metric("records_lost").max() > Some(0.0) => "pass with loss",
             _ => "pass",
         };

@@ -21,7 +21,7 @@ use crate::invariant::{Invariant, Observed, StateQuantity};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::expression::{Expression, Operator, Quantity, Unit};
 use crate::protocol::node::{Config, Event, Host, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
+use crate::protocol::{Offset, ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 
 /// The lowest and the highest value that an expression can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -395,8 +395,9 @@ struct Check {
     is_violated: Vec<bool>,
     /// By partition; empty without `within`.
     failing: Vec<Failing>,
-    /// By partition: the start of an open stall; see [`Check::track_stall`]. Empty unless the invariant reads `writable`.
-    stalled_since: Vec<Option<SimTime>>,
+    /// By partition: the start of an open stall, and the committed offset; see [`Check::track_stall`].
+    /// Empty unless the invariant reads `writable`.
+    stalled_since: Vec<Option<(SimTime, Offset)>>,
     /// The longest such stall up to the last evaluation.
     stall_max: SimDuration,
     result: InvariantResult,
@@ -449,19 +450,26 @@ impl Check {
         let Some(previous) = self.stalled_since.get_mut(index) else {
             return;
         };
-        let since = previous.take().unwrap_or(now);
+        let (since, committed) = previous.take().unwrap_or((now, record.committed));
         self.stall_max = self.stall_max.max(now - since);
 
         reading.assumes_outage = true;
         let would_fail = |slot| self.truth(&Reading { slot, ..reading }, watch) == Truth::Fails;
+        // A new leader's high watermark can rise to the old one without committing a record.
+        let is_still_waiting = record.committed == committed
+            && reading.leader.is_some_and(|(_, leader)| {
+                let log = leader.log();
+                log.high_watermark < log.log_end_offset && committed <= log.log_end_offset
+            });
         let blocked_since = match record.leader {
             // An outage continues a stall, also under another leader.
             _ if !record.is_writable(now) => since,
+            _ if record.has_acks_all && is_still_waiting => since,
             Some(leader) if record.has_acks_all => since.max(record.behind_since[leader]),
             _ => return,
         };
         if blocked_since <= now && slots.iter().any(would_fail) {
-            self.stalled_since[index] = Some(blocked_since);
+            self.stalled_since[index] = Some((blocked_since, record.committed));
         }
     }
 
@@ -653,7 +661,7 @@ impl InvariantChecker {
             let oldest_open = check.stalled_since.iter().flatten().min();
             // A stall that has not ended can exceed any limit.
             let open_stall = oldest_open
-                .map(|&since| end - since)
+                .map(|&(since, _)| end - since)
                 .filter(|&it| it > HW_STALL_THRESHOLD);
             let stall = open_stall.max((check.stall_max > limit).then_some(check.stall_max));
             InvariantResult {

@@ -724,6 +724,9 @@ impl Monitor {
                 record.progress = Progress::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
+            if state.log().high_watermark < state.log().log_end_offset {
+                record.behind_since[slot] = record.behind_since[slot].min(now);
+            }
         } else {
             record.end_stall(slot, now, &mut self.stats);
             if record.latest == slot {

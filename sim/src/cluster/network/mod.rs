@@ -8,7 +8,7 @@ mod flows;
 mod hold;
 mod transfer;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::ManuallyDrop;
 
 use direction::{Direction, Loss, Window};
@@ -104,6 +104,8 @@ struct Client {
 struct ActiveFault {
     spec: FaultSpec,
     end: SimTime,
+    /// It affected a link when it started.
+    had_links: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -115,6 +117,8 @@ pub(super) struct Network {
     in_flight: Vec<Envelope>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
+    /// The name and the end of each occurrence of a fault that affected only links created after its start.
+    late_faults: BTreeSet<(String, SimTime)>,
     holds: Vec<Hold>,
     transfers: Transfers,
     settings: ReplicationSettings,
@@ -133,6 +137,7 @@ impl Network {
             in_flight: Vec::new(),
             free: Vec::new(),
             faults: Vec::new(),
+            late_faults: BTreeSet::new(),
             holds: Vec::new(),
             transfers: Transfers::new(spec),
             settings: spec.replication,
@@ -363,6 +368,15 @@ impl Network {
             };
             self.add_client_link(&client, leader).script = script.map(VecDeque::from);
             for fault in &self.faults {
+                let is_counted = |part: &ActiveFault| {
+                    part.had_links && part.end == fault.end && part.spec.name == fault.spec.name
+                };
+                if affects(&fault.spec, &self.links[connection].ends) != [false; 2]
+                    && !self.faults.iter().any(is_counted)
+                {
+                    self.late_faults
+                        .insert((fault.spec.name.clone(), fault.end));
+                }
                 self.links[connection].apply_fault(
                     fault,
                     |direction_index| format!("lost messages {direction_index} of fetcher {index}"),
@@ -505,15 +519,16 @@ impl Network {
 
     /// Applies a fault until `end`. Returns whether it affects any link.
     pub(crate) fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
-        let fault = self.faults.push_mut(ActiveFault {
-            spec: spec.clone(),
-            end,
-        });
         let mut links: Vec<_> = self
             .links
             .iter_mut()
             .filter(|link| affects(spec, &link.ends) != [false; 2])
             .collect();
+        let fault = self.faults.push_mut(ActiveFault {
+            spec: spec.clone(),
+            end,
+            had_links: !links.is_empty(),
+        });
         links.sort_by_key(|link| !matches!(link.peer, Peer::Fetcher(..)));
         for (index, link) in links.iter_mut().enumerate() {
             link.apply_fault(
@@ -522,7 +537,13 @@ impl Network {
                 &self.streams,
             );
         }
-        !links.is_empty()
+        fault.had_links
+    }
+
+    /// Counts the occurrences of a fault that affected only links created after their start.
+    pub(crate) fn late_occurrences(&self, fault: &str) -> u64 {
+        let names = self.late_faults.iter().map(|(name, _)| name);
+        names.filter(|name| *name == fault).count() as u64
     }
 
     pub(crate) fn end_fault(&mut self, spec: &FaultSpec) {

@@ -191,7 +191,10 @@ impl Cluster {
         summary.exercised.faults = self
             .faults
             .iter()
-            .map(|fault| (fault.spec.name.clone(), fault.applied))
+            .map(|fault| {
+                let late = self.environment.network.late_occurrences(&fault.spec.name);
+                (fault.spec.name.clone(), fault.applied + late)
+            })
             .collect();
         (run_end, summary)
     }
