@@ -69,7 +69,7 @@ fn burst() -> impl Strategy<Value = Case> {
     })
 }
 
-/// Faults that end sessions, replace leaders and cut connections. The load ends 30 s before the run.
+/// Faults that end sessions, replace leaders and cut connections. The load ends 90 s before the run.
 fn failures() -> impl Strategy<Value = Case> {
     use FaultKind::*;
     let kinds = [
@@ -100,7 +100,8 @@ fn failures() -> impl Strategy<Value = Case> {
                 producer.records_per_request = None;
                 stop_arrivals(producer, file.duration.0);
             }
-            file.duration.0 += SimDuration::from_secs(30);
+            // Other faults can delay a controlled shutdown, and so the restart.
+            file.duration.0 += SimDuration::from_secs(90);
         })
     })
 }

@@ -81,13 +81,21 @@ impl SourceTask {
     /// for a record of an earlier task is ignored.
     pub fn acknowledged(&mut self, offset: Offset) {
         // Mark the oldest unacknowledged record with this offset. It is usually at the front.
-        if let Some(record) = self
-            .in_flight
-            .iter_mut()
-            .find(|record| **record == (offset, false))
-        {
-            record.1 = true;
+        let index = self
+            .in_flight_records()
+            .position(|it| it == (offset, false));
+        if let Some(index) = index {
+            self.acknowledged_at(index);
         }
+    }
+
+    /// Handles the callback for the record at `index` of [`Self::in_flight_records`]. After a
+    /// [`Self::reset`], several of them can have the same offset.
+    ///
+    /// # Panics
+    /// If `index` is not below [`Self::in_flight`].
+    pub fn acknowledged_at(&mut self, index: usize) {
+        self.in_flight[index].1 = true;
         self.advance_committable();
     }
 
@@ -122,6 +130,18 @@ mod tests {
             (task.committable(), task.in_flight(), task.position()),
             (Some(3), 0, 4)
         );
+    }
+
+    #[test]
+    fn a_callback_does_not_count_for_an_older_record_with_the_same_offset() {
+        let mut task = SourceTask::start(None, 0);
+        task.polled([0], 1);
+        task.reset(0);
+        task.polled([0], 1);
+        task.acknowledged_at(1);
+        assert_eq!((task.committable(), task.in_flight()), (None, 2));
+        task.acknowledged_at(0);
+        assert_eq!((task.committable(), task.in_flight()), (Some(0), 0));
     }
 
     #[test]

@@ -182,10 +182,9 @@ impl MirrorPartition {
         }
     }
 
-    /// Returns the source offset of an in-flight record.
-    fn offset_of(&self, record: u64) -> Offset {
-        self.task
-            .in_flight_offset(self.task.in_flight() - (self.next_record - record) as usize)
+    /// Returns the index of a record among those in flight.
+    fn index_of(&self, record: u64) -> usize {
+        self.task.in_flight() - (self.next_record - record) as usize
     }
 
     /// Records that the source has other records from `offset` on. Those in flight count as copied.
@@ -198,7 +197,8 @@ impl MirrorPartition {
     /// Records that the target has the records with numbers below `end`.
     fn add_to_target(&mut self, end: u64) {
         for record in self.next_for_backlog..end {
-            self.backlog.add(self.offset_of(record));
+            let offset = self.task.in_flight_offset(self.index_of(record));
+            self.backlog.add(offset);
         }
         self.next_for_backlog = self.next_for_backlog.max(end);
     }
@@ -214,9 +214,11 @@ impl MirrorPartition {
         self.take_empty_poll(clients);
         self.add_to_target(records.end);
         let now = clients.now().into();
-        for offset in Vec::from_iter(records.map(|record| self.offset_of(record))) {
-            self.has_gone_back |= self.task.in_flight_records().next() != Some((offset, false));
-            self.task.acknowledged(offset);
+        for record in records {
+            let index = self.index_of(record);
+            let offset = self.task.in_flight_offset(index);
+            self.has_gone_back |= index > 0;
+            self.task.acknowledged_at(index);
             for it in &mut self.meters {
                 it.lag.replicated(offset, now);
             }
