@@ -66,7 +66,7 @@ pub struct Row {
     pub real: String,
     /// The range of the seeds, or their distinct values.
     pub simulated: String,
-    /// The width of the range as a share of its larger end, or the number of ranges or of distinct values.
+    /// The width of the range as a share of its larger end, or the number of distinct values.
     pub width: String,
     /// A number must be in the range, widened by 15 % and for times by at least 1 s. Any other value must occur in a seed.
     pub agrees: bool,

@@ -95,21 +95,23 @@ impl Prediction {
     }
 }
 
-/// `origin_of` returns the time in ms from which a number counts. Seeds with different origins form separate ranges,
-/// so that a time between the reactions to two faults does not agree.
+/// `origin_of` returns the time in ms of the fault before a number. All numbers count from the origin of `real`.
 fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f64) -> Row {
     let mut numbers = Vec::from_iter(seeds.iter().filter_map(|it| it.as_f64()));
-    numbers.sort_by(f64::total_cmp);
     let example = real.as_f64().or(numbers.first().copied());
+    numbers.sort_by(f64::total_cmp);
     let origin_ms = example.map_or(0.0, &origin_of);
-    let groups = numbers.chunk_by(|one, other| origin_of(*one) == origin_of(*other));
-    let ranges = Vec::from_iter(groups.map(|group| (group[0], group[group.len() - 1])));
     let margin_min = if name.contains("_ms") {
         MARGIN_MIN_MS
     } else {
         0.0
     };
     let margin = |end: f64| ((end - origin_ms).abs() * MARGIN).max(margin_min);
+    // A time between the reactions to two faults must not agree.
+    let groups = numbers.chunk_by(|&one, &next| {
+        origin_of(one) == origin_of(next) || next - one <= margin(one) + margin(next)
+    });
+    let ranges = Vec::from_iter(groups.map(|group| (group[0], group[group.len() - 1])));
     let agrees = match real.as_f64() {
         Some(real) => ranges
             .iter()
@@ -122,26 +124,21 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
         None => value.as_str().unwrap_or("never").to_owned(),
     };
     let texts = BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
-    let width = match ranges[..] {
+    let width = match numbers[..] {
         [] if texts.len() == 1 => "1 value".to_owned(),
         [] => format!("{} values", texts.len()),
-        [(low, high)] if low < high => {
-            let percent = 100.0 * (high - low) / (high - origin_of(low));
+        [low, .., high] if low < high => {
+            let percent = 100.0 * (high - low) / (high - origin_ms).max(origin_ms - low);
             format!("{percent:.0} %")
         }
-        [_] => "0 %".to_owned(),
-        _ => format!("{} ranges", ranges.len()),
+        _ => "0 %".to_owned(),
     };
     let ranges = ranges.iter().map(|&(low, high)| {
-        let own_origin_ms = origin_of(low);
-        let mut range = (low - own_origin_ms).to_string();
         if low < high {
-            range += &format!(" to {}", high - own_origin_ms);
+            format!("{} to {}", low - origin_ms, high - origin_ms)
+        } else {
+            (low - origin_ms).to_string()
         }
-        if own_origin_ms != origin_ms {
-            range += &format!(" after {} s", own_origin_ms / 1e3);
-        }
-        range
     });
     let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
     let parts = ranges.chain(texts.into_iter().take(TEXTS_MAX)).chain(more);
@@ -209,6 +206,6 @@ mod tests {
             [true, false, false, true]
         );
         assert_eq!(rows[3].name, "at_ms after 70 s");
-        assert_eq!(rows[3].simulated, "7200 to 7900 after 30 s or 7000 to 9000");
+        assert_eq!(rows[3].simulated, "-32800 to -32100 or 7000 to 9000");
     }
 }

@@ -110,10 +110,11 @@ fn comparison(rows: &[Row]) -> Section {
 fn table(rows: &[&Row]) -> Block {
     TableBuilder::new("Real and simulated", rows)
         .text("result", |row| label(&row.name))
-        .text("real", |row| with_units(&row.name, &row.real))
-        .text("simulated", |row| with_units(&row.name, &row.simulated))
+        .text("real", |row| with_units(row, &row.real))
+        .text("simulated", |row| with_units(row, &row.simulated))
+        .help("A negative time is earlier than the time from which the row counts.")
         .text("width", |row| row.width.clone())
-        .help("The range of the seeds as a share of its upper end, or the number of ranges or values.")
+        .help("The range of the seeds as a share of its upper end, or the number of their values.")
         .text("agrees", |row| if row.agrees { "yes" } else { "no" })
         .build()
 }
@@ -126,31 +127,10 @@ fn label(name: &str) -> String {
     own.unwrap_or(wording::label(name)).replace('_', " ")
 }
 
-fn with_units(name: &str, value: &str) -> String {
+fn with_units(row: &Row, value: &str) -> String {
     let word = |word: &str| match word.parse() {
-        Ok(ms) if name.contains("_ms") => human::duration(ms),
+        Ok(ms) if row.name.contains("_ms") => human::duration(ms),
         _ => word.to_owned(),
     };
-    let words = |text: &str| text.split(' ').map(word).join(" ");
-    let alternative = |text: &str| match text.split_once(" after ") {
-        Some((range, origin)) => format!("{} from {origin}", words(range)),
-        None => words(text),
-    };
-    value.split(" or ").map(alternative).join(" or ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_origin_of_a_range_keeps_its_unit() {
-        assert_eq!(
-            with_units(
-                "fenced_first_ms",
-                "7200 to 7900 after 30 s or 7000 or never"
-            ),
-            "7.2 s to 7.9 s from 30 s or 7 s or never"
-        );
-    }
+    value.split(' ').map(word).join(" ")
 }
