@@ -11,7 +11,7 @@ use isrlab_sim::cluster::{
     StepKind,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Evidence, RecordEvent};
+use isrlab_sim::history::{Evaluation, Evidence, RecordEvent};
 use serde::Serialize;
 use serde_json::json;
 
@@ -173,6 +173,10 @@ impl Observer for Tracer<'_> {
             Event::Evidence(
                 Evidence::FaultApplied {
                     has_effect: true, ..
+                }
+                | Evidence::Evaluated {
+                    evaluation: Evaluation::Held | Evaluation::NotPromised(_),
+                    ..
                 }
                 | Evidence::FinalLog { .. }
                 | Evidence::IntactReplica { .. }

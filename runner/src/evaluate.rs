@@ -1,10 +1,9 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::spec::FaultKind;
-use isrlab_sim::cluster::{ClusterSpec, InvariantResult, LimitKind, Metric, RunSummary};
+use isrlab_sim::cluster::{InvariantResult, LimitKind, Metric, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{RecordCounts, Recovery};
+use isrlab_sim::history::Evaluation;
 use isrlab_sim::properties::Property;
 
 use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation};
@@ -134,92 +133,25 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         }
     }
     checks.sort_by_key(|check| check.violation.as_ref().map(|it| it.records == 0));
-    let others = Property::ALL
-        .iter()
-        .filter(|&&property| applies(property, &cell.spec))
-        .filter(|&&property| findings.violations.iter().all(|it| it.property != property));
-    checks.extend(others.map(|&property| {
-        let (status, reason) = untested(property, &cell.spec, summary)
-            .map_or((Status::Held, String::new()), |reason| {
-                (Status::NotTested, reason)
-            });
-        Check::new(kind_of(property, false), property.name(), status, reason)
+    let subject = cell.spec.subject();
+    checks.extend(Property::ALL.iter().filter_map(|&property| {
+        let (status, reason) = match findings.evaluations.get(property) {
+            Some(Evaluation::Held) => (Status::Held, String::new()),
+            Some(Evaluation::NotPromised(reason)) => (Status::NotTested, reason.to_owned()),
+            None if property.applies(&subject) => (
+                Status::NotTested,
+                format!("tested only if {}", property.premise()),
+            ),
+            Some(Evaluation::Violated(_)) | None => return None,
+        };
+        Some(Check::new(
+            kind_of(property, false),
+            property.name(),
+            status,
+            reason,
+        ))
     }));
     checks
-}
-
-/// Whether the cluster has the mirror, the share group or the timestamps that a property is about.
-fn applies(property: Property, spec: &ClusterSpec) -> bool {
-    use Property::*;
-    let has_mirror = !spec.lag.mirrors.is_empty();
-    let has_group = !spec.lag.share_groups.is_empty();
-    match property {
-        LagNeverUnderstated | LagNeverNegative | LagMonotone => has_mirror || has_group,
-        LagReachesZero => has_mirror,
-        ReassignedInSync => spec
-            .faults
-            .iter()
-            .any(|it| it.kind == FaultKind::Reassignment),
-        LagExact | StartOffsetNeverBack | NoRecordSkipped | AcquiredUntilExpiry => has_group,
-        CreateTimeWithinLimits | LogAppendTimeMonotonic => {
-            spec.topics.iter().any(|it| it.timestamps.is_some())
-        }
-        _ => true,
-    }
-}
-
-/// Returns the reason if the run did not test a property.
-fn untested(property: Property, spec: &ClusterSpec, summary: &RunSummary) -> Option<String> {
-    if let Some(reason) = summary.exercised.suspended.reason(property) {
-        return Some(reason.to_owned());
-    }
-    let findings = &summary.history;
-    let timestamps = &summary.timestamps;
-    let RecordCounts { kept, lost, .. } = findings.records;
-    let reason = match property {
-        Property::AcknowledgedIsKept if kept + lost == 0 => "nothing was acknowledged",
-        Property::ReadIsKept if findings.reads.read == 0 => "nothing was read",
-        Property::NoDuplicates | Property::NoReordering if !findings.has_idempotence => {
-            "no idempotent writes"
-        }
-        Property::Recovers => match findings.recovery {
-            Recovery::NoFault => "no fault",
-            Recovery::FaultActive => "a fault lasts to the end",
-            Recovery::TooShort(needed) => {
-                &format!("the run ends less than {needed} after the last fault")
-            }
-            Recovery::CatchingUp => "a follower is still catching up",
-            Recovery::AtCapacity => "a network card, disk or socket buffer is still the limit",
-            Recovery::Held | Recovery::Violated => return None,
-        },
-        Property::CreateTimeWithinLimits
-            if timestamps.records_accepted == timestamps.records_overwritten =>
-        {
-            "no CreateTime was stored"
-        }
-        Property::LogAppendTimeMonotonic if timestamps.records_overwritten == 0 => {
-            "no LogAppendTime was stored"
-        }
-        _ if summary.exercised.premises.contains(property) => return None,
-
-        Property::ReassignedInSync => "no replica was added",
-        Property::RetryIsRecognised
-            if findings.has_idempotence && !spec.profile.keeps_five_batches =>
-        {
-            "not promised by this version"
-        }
-        Property::LeavesInTime | Property::RetryIsRecognised => "never due",
-        Property::LagNeverUnderstated
-        | Property::LagNeverNegative
-        | Property::LagMonotone
-        | Property::LagReachesZero
-        | Property::LagExact
-        | Property::StartOffsetNeverBack
-        | Property::NoRecordSkipped
-        | Property::AcquiredUntilExpiry => "the premise never held",
-        _ => return None,
-    };
-    Some(reason.to_owned())
 }
 
 fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {

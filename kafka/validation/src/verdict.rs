@@ -221,10 +221,7 @@ impl<'a> Trigger<'a> {
             && run.metadata.iter().all(|it| it.state().leader.is_some())
             && !self.is_stuck(run)
         {
-            history.recovery = reason;
-            history
-                .violations
-                .retain(|it| it.property != Property::Recovers);
+            history.excuse_recovery(reason);
         }
         let elections = changes(run).filter(|(_, [old, new])| old.leader != new.leader);
         summary.leader_changes = elections.count() as u64;

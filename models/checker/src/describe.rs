@@ -69,6 +69,13 @@ pub trait Describe: Searchable + Clone {
         Evaluator::new(self).evaluate(self, state)
     }
 
+    /// Whether the search so far has run the check of the property at that index. If not, it is "not tested".
+    ///
+    /// Override it if a property is checked within actions, so that no state shows its premise.
+    fn was_checked(&self, _property: usize) -> bool {
+        true
+    }
+
     /// Returns the names of the kinds of action, up to 32.
     fn action_kinds(&self) -> Vec<String>;
 

@@ -114,16 +114,20 @@ impl Report {
         stopped: Option<StopReason>,
     ) -> Report {
         let states = counters.states.load(Relaxed);
-        let [taken, premises, violated] = [&counters.taken, &counters.premises, &counters.violated]
-            .map(|counts| counts.each_ref().map(|count| count.load(Relaxed)));
+        let [taken, mut premises, violated] =
+            [&counters.taken, &counters.premises, &counters.violated]
+                .map(|counts| counts.each_ref().map(|count| count.load(Relaxed)));
         let actions = model
             .action_kinds()
             .into_iter()
             .zip(taken)
             .filter(|(kind, _)| model.has_kind(kind))
             .map(|(kind, taken)| ActionCount { kind, taken });
-        let properties = model
-            .property_info()
+        let properties = model.property_info();
+        for index in (0..properties.len()).filter(|&it| !model.was_checked(it)) {
+            premises[index] = 0;
+        }
+        let properties = properties
             .into_iter()
             .enumerate()
             .map(|(i, property)| PropertyReport {

@@ -15,7 +15,7 @@ use super::nodes::REPLICA;
 use super::properties::Guarantee;
 use super::step::{Step, follower_of, number};
 use super::story::{self, broker};
-use super::world::{Moment, State};
+use super::world::{Moment, State, bit_of_node_check};
 use crate::text::capitalize;
 
 /// A livelock has no last step, so a story has only this many steps of a failed recovery.
@@ -53,6 +53,14 @@ impl Describe for Cluster {
 
     fn evaluate(&self, state: &State) -> PropertyResults {
         self.results(state)
+    }
+
+    fn was_checked(&self, property: usize) -> bool {
+        let checked = *self.checked.lock().expect("no holder panics");
+        !self.guarantees[property].is_checked_by_nodes()
+            || checked
+                .iter()
+                .any(|it| bit_of_node_check(&self.guarantees, it) == 1 << property)
     }
 
     fn action_kinds(&self) -> Vec<String> {

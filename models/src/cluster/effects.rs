@@ -9,8 +9,8 @@ use isrlab_sim::protocol::node::{
     AlteredPartition, Arena, Body, BrokerChangeKind, Config, ConnectionId, Context, ControllerNode,
     Delay, Effects, Event, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
 };
-use isrlab_sim::protocol::properties::Property;
 use isrlab_sim::protocol::properties::partition::RecordId;
+use isrlab_sim::protocol::properties::{Property, PropertySet};
 use isrlab_sim::protocol::time::{SimDuration, SimTime};
 use isrlab_sim::protocol::{Offset, ProduceError, TimeMs};
 
@@ -30,6 +30,7 @@ pub(crate) enum Effect {
     Acknowledged(usize),
     Stopped(BrokerId),
     Halted(BrokerId),
+    Held(PropertySet),
     Violated(Property),
     WroteZooKeeper,
 }
@@ -114,6 +115,7 @@ impl Effects for Recorder<'_> {
             Event::BatchCommitted(batch) => Effect::Acknowledged(batch.producer as usize),
             Event::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
             Event::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
+            Event::Held(_, properties) => Effect::Held(properties),
             Event::Violated { property, .. } => Effect::Violated(property),
             _ => return,
         });

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::fmt;
+use std::sync::{Arc, Mutex};
 
 use ahash::HashMap;
 use isrlab_checker::PropertyResults;
@@ -9,7 +10,7 @@ use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{Body, Broker};
-use isrlab_sim::protocol::properties::Property;
+use isrlab_sim::protocol::properties::{Property, PropertySet};
 use itertools::Itertools;
 use stateright::Model;
 
@@ -38,6 +39,8 @@ pub(crate) struct Action {
     choices: Choices,
     /// The choices are only known after taking the step, so its result is kept.
     pub next: State,
+    /// The properties that the nodes check within it.
+    checked: PropertySet,
 }
 
 /// Writes its name in `--steps`, such as `fence-2:01`.
@@ -54,6 +57,8 @@ pub(crate) struct Cluster {
     pub guarantees: Vec<Guarantee>,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
+    /// The properties that the nodes have checked in any action so far. As a part of the states, it would multiply them.
+    pub checked: Arc<Mutex<PropertySet>>,
 }
 
 impl Cluster {
@@ -62,6 +67,7 @@ impl Cluster {
             handlers: Handlers::new(&bounds),
             guarantees: Guarantee::all(&bounds),
             script: None,
+            checked: Arc::default(),
             bounds,
         }
     }
@@ -198,12 +204,13 @@ impl Cluster {
         step: Step,
         choices: &mut Choices,
         moments: Option<&mut Vec<Moment>>,
-    ) -> Option<State> {
+    ) -> Option<(State, PropertySet)> {
         let run = Run {
             handlers: &self.handlers,
             guarantees: &self.guarantees,
             late: &self.bounds.late,
             state: state.clone(),
+            checked: PropertySet::default(),
             choices,
             moments,
             urgent: Default::default(),
@@ -215,11 +222,12 @@ impl Cluster {
     pub(crate) fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
         for step in self.steps(state) {
             Choices::for_each(|choices| {
-                if let Some(next) = self.take(state, step, choices, None) {
+                if let Some((next, checked)) = self.take(state, step, choices, None) {
                     visit(Action {
                         step,
                         choices: choices.rewound(),
                         next,
+                        checked,
                     });
                 }
             });
@@ -243,12 +251,14 @@ impl Cluster {
         for step in self.steps(&state) {
             if !matches!(step, Step::Produce(..))
                 && self.steps(&state).contains(&step)
-                && let Some(next) = self.take(&state, step, &mut Choices::default(), None)
+                && let Some((next, checked)) =
+                    self.take(&state, step, &mut Choices::default(), None)
             {
                 let action = Action {
                     step,
                     choices: Choices::default(),
                     next,
+                    checked,
                 };
                 visit(&state, &action);
                 state = action.next;
@@ -333,6 +343,9 @@ impl Cluster {
                     !nodes.partition().is_reassigning()
                         && nodes.partition().replicas.iter().any(is_added)
                 }
+                Guarantee::Common(Property::OneLeaderPerEpoch) => {
+                    nodes.partition().leader_epoch > 0
+                }
                 Guarantee::NothingIsLost => ledger.records.iter().any(|it| it.is_committed),
                 Guarantee::RecoveryQuorum => {
                     nodes.partition().partition_epoch > 0 && !ledger.is_reconfigured
@@ -364,6 +377,8 @@ impl Model for Cluster {
     }
 
     fn next_state(&self, _: &State, action: Action) -> Option<State> {
+        let mut checked = self.checked.lock().expect("no holder panics");
+        *checked = checked.union(action.checked);
         Some(action.next)
     }
 

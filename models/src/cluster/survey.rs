@@ -30,13 +30,17 @@ impl Search {
 
 /// Lists searches from rows of `name: bounds, profile with the defect => profile without it;`.
 macro_rules! pairs {
-    ($($name:literal: $bounds:literal, $with:literal $(=> $without:literal)?;)*) => {
+    ($($name:literal: $bounds:literal, $with:tt $(=> $without:literal)?;)*) => {
         &[$(
             Search { name: $name, version: $with, bounds: $bounds },
             $(Search { name: concat!($name, "-fixed"), version: $without, bounds: $bounds },)?
         )*]
     };
 }
+
+/// The proposed fixes for the defects of Kafka 4.4 that this model has.
+const ALL_FIXES: &str = "--fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-fetch-offset \
+    --fixed stale-min-isr --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr";
 
 pub(crate) const SEARCHES: &[Search] = pairs! {
     "removed-replica-elected": "--fencings 2 --reassignments 2", "" => "--fixed removed-replica-elected";
@@ -61,7 +65,9 @@ pub(crate) const SEARCHES: &[Search] = pairs! {
     "KAFKA-14139": "--profile kafka-3.9-zk --brokers 3 --disk-losses 1 --fencings 1 --delays 2 \
         --late alter-partition --late fetch", "--defect KAFKA-14139" => "";
     // All proposed fixes, under every kind of fault but a lost disk.
-    "kafka-4.4-fixed": "--brokers 3 --faults 2",
-        "--fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-fetch-offset --fixed stale-min-isr \
-         --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr";
+    "kafka-4.4-fixed": "--brokers 3 --faults 2", ALL_FIXES;
+    // A follower truncates a log that has a committed record.
+    "divergence-fixed": "--brokers 3 --records 2 --elections 1 --delays 2", ALL_FIXES;
+    // A leader below `min.insync.replicas` proposes a member, while another replica is eligible.
+    "late-proposal-fixed": "--brokers 3 --fencings 2 --delays 2 --late alter-partition --late fetch", ALL_FIXES;
 };

@@ -3,12 +3,13 @@
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::{Body, Message};
+use isrlab_sim::protocol::properties::{Property, PropertySet};
 use smallvec::SmallVec;
 
 use super::bounds::Budget;
 use super::choices::Choices;
 use super::effects::Effect;
-use super::nodes::{Handlers, Input, Nodes, message};
+use super::nodes::{Handlers, Input, Nodes, REPLICA, message};
 use super::properties::{Guarantee, Ledger};
 use super::shared::Shared;
 use super::step::{Channel, Lane, Step};
@@ -46,13 +47,17 @@ impl State {
         self.in_flight.iter().filter(|it| it.is_delayed)
     }
 
-    /// Whether the partition has a leader, a full ISR and no reassignment, and no message is late.
+    /// Whether the partition has a full ISR and no reassignment, its leader has committed all records, and no message is late.
     ///
     /// Without a budget, a message is only late in an endless exchange.
     pub(crate) fn is_healthy(&self) -> bool {
         let it = self.nodes.partition();
+        let has_committed = |leader: BrokerId| {
+            let log = self.nodes.brokers[leader.index()].replica(REPLICA).log();
+            log.high_watermark == log.log_end_offset
+        };
         self.delayed().next().is_none()
-            && it.leader.is_some()
+            && it.leader.is_some_and(has_committed)
             && it.isr.len() >= it.replicas.len()
             && !it.is_reassigning()
             && it.replicas.iter().all(|&id| self.nodes.is_up(id))
@@ -92,6 +97,8 @@ pub(crate) struct Run<'a> {
     /// The kinds of message that may be delayed.
     pub late: &'a [&'static str],
     pub state: State,
+    /// The properties that the nodes have checked in this step.
+    pub checked: PropertySet,
     pub choices: &'a mut Choices,
     pub moments: Option<&'a mut Vec<Moment>>,
     /// The inputs that cannot be delayed, oldest first.
@@ -100,8 +107,8 @@ pub(crate) struct Run<'a> {
 
 impl Run<'_> {
     /// Takes a step, and delivers or delays each message that follows. Returns `None` if a node
-    /// refuses the step.
-    pub(crate) fn take(mut self, step: Step) -> Option<State> {
+    /// refuses the step, and otherwise the next state and the properties that the nodes have checked.
+    pub(crate) fn take(mut self, step: Step) -> Option<(State, PropertySet)> {
         let state = &mut self.state;
         state.violated = 0;
         state.ledger.before_step(step, &state.nodes);
@@ -131,7 +138,7 @@ impl Run<'_> {
                 None => break,
             }
         }
-        Some(self.state)
+        Some((self.state, self.checked))
     }
 
     fn chooses_delay(&mut self, index: usize) -> bool {
@@ -192,10 +199,10 @@ impl Run<'_> {
             Effect::Stopped(id) => self.close_connections(id),
             Effect::Halted(id) => self.state.halted.insert(id.index()),
             Effect::WroteZooKeeper => self.urgent.push(Input::Watch),
+            Effect::Held(properties) => self.checked = self.checked.union(properties),
             Effect::Violated(property) => {
-                self.state.violated |= bit(self.guarantees, Guarantee::Common(property))
-                    .or(bit(self.guarantees, Guarantee::NodeChecks))
-                    .expect("every model has node-checks");
+                self.checked.insert(property);
+                self.state.violated |= bit_of_node_check(self.guarantees, property);
             }
         }
     }
@@ -251,4 +258,11 @@ impl Run<'_> {
 
 fn bit(all: &[Guarantee], guarantee: Guarantee) -> Option<u32> {
     Some(1 << all.iter().position(|it| *it == guarantee)?)
+}
+
+/// Returns the bit of the guarantee that stands for a node's check of a property.
+pub(super) fn bit_of_node_check(all: &[Guarantee], property: Property) -> u32 {
+    bit(all, Guarantee::Common(property))
+        .or(bit(all, Guarantee::NodeChecks))
+        .expect("every model has node-checks")
 }

@@ -124,7 +124,7 @@ fn by_default_some_runs_meet_each_premise_and_reject_timestamps() {
     for property in WITH_PREMISE {
         let tested = runs
             .iter()
-            .filter(|it| it.exercised.premises.contains(property));
+            .filter(|it| it.history.evaluations.ever_held().contains(property));
         assert!((1..runs.len()).contains(&tested.count()), "{property:?}");
     }
     assert!(

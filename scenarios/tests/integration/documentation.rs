@@ -24,13 +24,17 @@ fn every_property_and_cause_is_documented() {
     use isrlab_sim::properties::Property;
     let page = include_str!("../../../docs/reference/verdicts.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
-        + "-->\n\n| guarantee | statement |\n|---|---|\n";
+        + "-->\n\n| guarantee | statement | premise |\n|---|---|---|\n";
     let mut self_checks = Vec::new();
     for property in Property::ALL {
         if property.is_self_check() {
             self_checks.push(format!("`{}`", property.name()));
         } else {
-            text += &format!("| `{}` | {property} |\n", property.name());
+            text += &format!(
+                "| `{}` | {property} | {} |\n",
+                property.name(),
+                property.premise()
+            );
         }
     }
     text += &format!("\nThe self-checks are {}.\n", self_checks.join(", "));

@@ -114,9 +114,8 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
         for scenario in &scenarios {
             let built_in = run(scenario, &Profile::of_isr(isr_profile));
             let mut printed = run(scenario, &own_rule(&file).alone());
-            // A rule from a file does not promise `leaves-in-time`.
-            printed.1.exercised.premises = built_in.1.exercised.premises;
-            printed.1.exercised.suspended = built_in.1.exercised.suspended.clone();
+            // A rule from a file promises fewer properties.
+            printed.1.history.evaluations = built_in.1.history.evaluations.clone();
             let text = |results| format!("{isr_profile}, {}: {results:#?}", scenario.name());
             snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
             shrinks += built_in.0.shrinks.len();

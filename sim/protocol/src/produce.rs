@@ -65,7 +65,7 @@ impl ProduceError {
 
     /// Whether it is a `RetriableException`. An idempotent producer also retries
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-    pub(crate) fn is_retriable(self) -> bool {
+    pub fn is_retriable(self) -> bool {
         use ProduceError::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut};
         self.means_stale_metadata()
             || matches!(

@@ -1,8 +1,54 @@
-//! The list of named properties.
+//! The list of named properties, which runs and models share.
+//!
+//! A property *applies* to a cluster if its version promises it, and if the cluster has what it is about, such as a
+//! mirror. It is *tested* only if its check runs while its *premise* is true.
 
-/// Declares [`Property`] from rows of `variant, is a self-check, name, statement;`.
+use crate::controller::ControllerRules;
+use crate::membership::IsrProfile;
+use crate::profile::{Defect, FollowerTruncation, Profile};
+
+/// The facts about a cluster that decide which properties apply.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject<'a> {
+    /// The Kafka version, with its defects and any custom rule.
+    pub profile: &'a Profile,
+    /// An operator may reassign a partition.
+    pub has_reassignment: bool,
+    /// MirrorMaker 2 copies a topic.
+    pub has_mirror: bool,
+    /// A share group reads a topic.
+    pub has_share_group: bool,
+    /// The timestamps of a topic are simulated.
+    pub has_timestamps: bool,
+}
+
+impl<'a> Subject<'a> {
+    /// Returns a cluster that only replicates records.
+    #[inline]
+    pub fn of(profile: &'a Profile) -> Self {
+        Subject {
+            profile,
+            has_reassignment: false,
+            has_mirror: false,
+            has_share_group: false,
+            has_timestamps: false,
+        }
+    }
+}
+
+enum Kind {
+    Guarantee,
+    SelfCheck,
+}
+
+/// Declares [`Property`] from one row for each variant.
 macro_rules! properties {
-    ($($variant:ident, $is_self_check:literal, $name:literal, $sentence:literal;)*) => {
+    ($($kind:ident $variant:ident {
+        name: $name:literal,
+        sentence: $sentence:literal,
+        premise: $premise:literal,
+        applies: $applies:expr,
+    })*) => {
         /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub enum Property {
@@ -23,102 +69,331 @@ macro_rules! properties {
                 match self { $(Property::$variant => $sentence,)* }
             }
 
-            /// Whether a violation is a bug in isrlab. No version of Kafka can cause one.
+            /// Returns the condition under which it is tested, as a clause that can follow "if".
+            pub const fn premise(self) -> &'static str {
+                match self { $(Property::$variant => $premise,)* }
+            }
+
+            /// Whether the cluster promises it. Results list it as "not tested" only in that case.
+            #[inline(always)]
+            pub fn applies(self, subject: &Subject<'_>) -> bool {
+                let applies: fn(&Subject<'_>) -> bool = match self { $(Property::$variant => $applies,)* };
+                applies(subject)
+            }
+
+            /// Whether a violation is a bug in isrlab. No change of the protocol can cause one.
             pub const fn is_self_check(self) -> bool {
-                match self { $(Property::$variant => $is_self_check,)* }
+                matches!(match self { $(Property::$variant => Kind::$kind,)* }, Kind::SelfCheck)
             }
         }
     };
 }
 
 properties! {
-    AcknowledgedIsKept, false, "committed-is-kept", "no acknowledged record is lost";
-    ReadIsKept, false, "read-consistent", "no record that a consumer has read is lost";
-    NoDuplicates, false, "no-duplicates", "no record of an idempotent producer is in a log twice";
-    NoReordering, false, "no-reordering", "the records of an idempotent producer are appended in order";
-    LogsAgree, false, "no-divergence", "two replicas have the same records below the high watermarks of both";
-    Recovers, false, "recovers",
-        "every partition has a leader, a full ISR and no open reassignment after the last fault";
-    HighWatermarkMonotonic, false, "high-watermark-holds", "the high watermark never falls under one leader";
-    HighWatermarkWithinIsr, false, "high-watermark-within-isr",
-        "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows";
-    IsrContainsLeader, false, "isr-contains-leader", "the ISR contains the leader";
-    IsrWithinReplicas, false, "isr-within-replicas", "only replicas of the partition join its ISR";
-    OneLeaderPerEpoch, false, "one-leader-per-epoch", "only one broker leads a partition in each leader epoch";
-    FencedNotInIsr, false, "fenced-not-in-isr", "no fenced broker is in the ISR, unless it is the last member";
-    IsrAndElrDisjoint, false, "isr-and-elr-apart",
-        "no broker is both in the ISR and among the eligible leader replicas";
-    LeavesInTime, false, "leaves-in-time",
-        "an ISR check removes each follower that has lacked a record for longer than replica.lag.time.max.ms";
-    ReassignedInSync, false, "reassigned-in-sync", "a reassignment completes only with its added replicas in the ISR";
-    RetryIsRecognised, false, "retry-is-recognised",
-        "a leader recognises a retry of one of the last five batches of an idempotent producer";
-    LagNeverUnderstated, false, "never-understated", "the lag of a mirror or share group is never below its backlog";
-    LagNeverNegative, false, "never-negative",
-        "the lag of a share group, or of a mirror under the rule jira-corrected, is at least 0";
-    LagMonotone, false, "monotone", "without new records, the lag of a mirror or share group never rises";
-    LagReachesZero, false, "reaches-zero",
-        "the lag of a mirror under the rule jira-corrected becomes 0 when nothing is left to copy";
-    LagExact, false, "exact", "with no write in flight, the lag of a share group equals its backlog";
-    StartOffsetNeverBack, false, "start-offset-never-back", "no write lowers the start offset of a share group's leader";
-    NoRecordSkipped, false, "no-record-lost", "the leader of a share group skips no unfinished record";
-    AcquiredUntilExpiry, false, "acquired-until-expiry", "every acquired record of a share group has a running lock";
-    CreateTimeWithinLimits, false, "create-time-within-limits",
-        "every stored CreateTime is within the limits of the leader's clock at its append";
-    LogAppendTimeMonotonic, false, "log-append-time-holds", "LogAppendTime never falls under one leader";
-    LogEndMonotonic, true, "log-end-holds", "the log end offset never falls under one leader";
-    AcknowledgedIsCommitted, true, "acked-by-isr",
-        "no record acknowledged with acks=all is at or above the high watermark";
-    TimeMonotonic, true, "time-moves-forward", "events happen in the order of their times";
-    HistoryIsConsistent, true, "history-adds-up",
-        "every record has exactly one outcome, and the final logs match the events";
-}
-
-/// A set of properties that does not allocate.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PropertySet(u64);
-
-impl PropertySet {
-    /// Adds a property, unless the set has it.
-    pub fn insert(&mut self, property: Property) {
-        self.0 |= 1 << property as u32;
+    Guarantee AcknowledgedIsKept {
+        name: "committed-is-kept",
+        sentence: "no acknowledged record is lost",
+        premise: "a record is acknowledged",
+        applies: |_| true,
     }
-
-    /// Whether the property was inserted.
-    pub fn contains(self, property: Property) -> bool {
-        self.0 & (1 << property as u32) != 0
+    Guarantee ReadIsKept {
+        name: "read-consistent",
+        sentence: "no record that a consumer has read is lost",
+        premise: "a record is read",
+        applies: |_| true,
     }
-}
-
-/// The properties whose checks were skipped, each with the first reason.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Suspended(Vec<(Property, &'static str)>);
-
-impl Suspended {
-    /// `reason` is a clause for reports, as in "not promised after a failed write".
-    pub fn add(&mut self, properties: &[Property], reason: &'static str) {
-        for &property in properties {
-            if self.reason(property).is_none() {
-                self.0.push((property, reason));
-            }
-        }
+    Guarantee NoDuplicates {
+        name: "no-duplicates",
+        sentence: "no record of an idempotent producer is in a log twice",
+        premise: "an idempotent producer writes",
+        applies: |_| true,
     }
-
-    /// Moves the entries of `other` here.
-    pub fn append(&mut self, other: &mut Suspended) {
-        for (property, reason) in other.0.drain(..) {
-            self.add(&[property], reason);
-        }
+    Guarantee NoReordering {
+        name: "no-reordering",
+        sentence: "the records of an idempotent producer are appended in order",
+        premise: "an idempotent producer writes",
+        applies: |_| true,
     }
-
-    /// Returns `None` if no check of the property was skipped.
-    pub fn reason(&self, property: Property) -> Option<&'static str> {
-        self.0.iter().find(|it| it.0 == property).map(|it| it.1)
+    Guarantee LogsAgree {
+        name: "no-divergence",
+        sentence: "two replicas have the same records below the high watermarks of both",
+        premise: "two replicas have committed records",
+        applies: |_| true,
+    }
+    Guarantee Recovers {
+        name: "recovers",
+        sentence: "after the last fault, every partition commits records, with a full ISR and no open reassignment",
+        premise: "a fault has ended",
+        applies: |_| true,
+    }
+    Guarantee HighWatermarkMonotonic {
+        name: "high-watermark-holds",
+        sentence: "the high watermark never falls under one leader",
+        premise: "a leader has committed a record",
+        applies: |_| true,
+    }
+    Guarantee HighWatermarkWithinIsr {
+        name: "high-watermark-within-isr",
+        sentence: "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows",
+        premise: "the high watermark rises, or a replica joins the ISR",
+        applies: |_| true,
+    }
+    Guarantee HighWatermarkAdvances {
+        name: "high-watermark-advances",
+        sentence: "the high watermark waits only for ISR members, proposed members and recently caught-up followers",
+        premise: "a leader with enough members appends, or a follower advances",
+        // A custom rule decides which followers the high watermark waits for.
+        applies: |it| it.profile.custom.is_none(),
+    }
+    Guarantee TruncationKeepsPrefix {
+        name: "truncation-keeps-prefix",
+        sentence: "a follower that truncates keeps the records that it shares with its leader",
+        premise: "a follower truncates its log",
+        // Before KIP-320 a follower can fall back to its own high watermark.
+        applies: |it| it.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced,
+    }
+    Guarantee CurrentPartitionEpoch {
+        name: "current-partition-epoch",
+        sentence: "the controller accepts an ISR change only at its current partition epoch",
+        premise: "a leader changes its ISR",
+        applies: |_| true,
+    }
+    Guarantee IsrContainsLeader {
+        name: "isr-contains-leader",
+        sentence: "the ISR contains the leader",
+        premise: "the partition has a leader",
+        applies: |_| true,
+    }
+    Guarantee IsrWithinReplicas {
+        name: "isr-within-replicas",
+        sentence: "only replicas of the partition join its ISR",
+        premise: "a leader or the controller sets the ISR",
+        applies: |_| true,
+    }
+    Guarantee OneLeaderPerEpoch {
+        name: "one-leader-per-epoch",
+        sentence: "only one broker leads a partition in each leader epoch",
+        premise: "a broker begins a leader epoch",
+        applies: |_| true,
+    }
+    Guarantee FencedNotInIsr {
+        name: "fenced-not-in-isr",
+        sentence: "no fenced broker is in the ISR, unless it is the last member",
+        premise: "the controller changes a partition",
+        applies: |it| !it.profile.controller.has_zookeeper(),
+    }
+    Guarantee IsrAndElrDisjoint {
+        name: "isr-and-elr-apart",
+        sentence: "no broker is both in the ISR and among the eligible leader replicas",
+        premise: "a partition has eligible leader replicas",
+        applies: |it| matches!(it.profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas),
+    }
+    Guarantee StaysInIsr {
+        name: "stays-in-isr",
+        sentence: "an established leader never removes a follower that keeps up",
+        premise: "an ISR check finds a follower that keeps up",
+        // Before KIP-16 a burst of records removes a follower on purpose.
+        applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages,
+    }
+    Guarantee G1 {
+        name: "g1",
+        sentence: "a member's log end was at or above the high watermark within the last lag time",
+        premise: "a follower is in the ISR, and a record is committed",
+        applies: |_| true,
+    }
+    Guarantee LeavesInTime {
+        name: "leaves-in-time",
+        sentence: "an ISR check removes each follower that has lacked a record for longer than replica.lag.time.max.ms",
+        premise: "a member lacks a record for longer than the lag time",
+        // Other rules, and KIP-501, keep such a follower on purpose.
+        applies: |it| it.profile.custom.is_none()
+            && !matches!(it.profile.isr_profile, IsrProfile::MaxMessages | IsrProfile::Proposed4485)
+            && it.profile.defects.contains(Defect::Kafka8733),
+    }
+    Guarantee ReassignedInSync {
+        name: "reassigned-in-sync",
+        sentence: "a reassignment completes only with its added replicas in the ISR",
+        premise: "a reassignment adds a replica and completes",
+        applies: |it| it.has_reassignment,
+    }
+    Guarantee RetryIsRecognised {
+        name: "retry-is-recognised",
+        sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
+        premise: "a leader gets a batch that it already has",
+        applies: |it| it.profile.keeps_five_batches,
+    }
+    Guarantee LagNeverUnderstated {
+        name: "never-understated",
+        sentence: "the lag of a mirror or share group is never below its backlog",
+        premise: "a lag is reported",
+        applies: |it| it.has_mirror || it.has_share_group,
+    }
+    Guarantee LagNeverNegative {
+        name: "never-negative",
+        sentence: "the lag of a share group, or of a mirror under the rule jira-corrected, is at least 0",
+        premise: "a lag is reported",
+        applies: |it| it.has_mirror || it.has_share_group,
+    }
+    Guarantee LagMonotone {
+        name: "monotone",
+        sentence: "without new records, the lag of a mirror or share group never rises",
+        premise: "two lags are reported without a new record",
+        applies: |it| it.has_mirror || it.has_share_group,
+    }
+    Guarantee LagReachesZero {
+        name: "reaches-zero",
+        sentence: "the lag of a mirror under the rule jira-corrected becomes 0 when nothing is left to copy",
+        premise: "nothing is left to copy",
+        applies: |it| it.has_mirror,
+    }
+    Guarantee LagExact {
+        name: "exact",
+        sentence: "with no write in flight, the lag of a share group equals its backlog",
+        premise: "a lag is reported with no write in flight",
+        applies: |it| it.has_share_group,
+    }
+    Guarantee StartOffsetNeverBack {
+        name: "start-offset-never-back",
+        sentence: "no write lowers the start offset of a share group's leader",
+        premise: "the start offset moves",
+        applies: |it| it.has_share_group,
+    }
+    Guarantee NoRecordSkipped {
+        name: "no-record-lost",
+        sentence: "the leader of a share group skips no unfinished record",
+        premise: "a record is in flight",
+        applies: |it| it.has_share_group,
+    }
+    Guarantee AcquiredUntilExpiry {
+        name: "acquired-until-expiry",
+        sentence: "every acquired record of a share group has a running lock",
+        premise: "a record is acquired",
+        applies: |it| it.has_share_group,
+    }
+    Guarantee CreateTimeWithinLimits {
+        name: "create-time-within-limits",
+        sentence: "every stored CreateTime is within the limits of the leader's clock at its append",
+        premise: "a CreateTime is stored",
+        applies: |it| it.has_timestamps,
+    }
+    Guarantee LogAppendTimeMonotonic {
+        name: "log-append-time-holds",
+        sentence: "LogAppendTime never falls under one leader",
+        premise: "one leader stores two LogAppendTimes",
+        applies: |it| it.has_timestamps,
+    }
+    SelfCheck LogEndMonotonic {
+        name: "log-end-holds",
+        sentence: "the log end offset never falls under one leader",
+        premise: "a leader has a record",
+        applies: |_| true,
+    }
+    SelfCheck AcknowledgedIsCommitted {
+        name: "acked-by-isr",
+        sentence: "no record acknowledged with acks=all is at or above the high watermark",
+        premise: "a record is acknowledged with acks=all",
+        applies: |_| true,
+    }
+    SelfCheck TimeMonotonic {
+        name: "time-moves-forward",
+        sentence: "events happen in the order of their times",
+        premise: "an event happens",
+        applies: |_| true,
+    }
+    SelfCheck HistoryIsConsistent {
+        name: "history-adds-up",
+        sentence: "every record has exactly one outcome, and the final logs match the events",
+        premise: "the run ends",
+        applies: |_| true,
     }
 }
 
 impl std::fmt::Display for Property {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.sentence())
+    }
+}
+
+/// A set of properties that does not allocate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct PropertySet(u64);
+
+const _: () = assert!(Property::ALL.len() <= u64::BITS as usize);
+
+impl PropertySet {
+    /// Adds a property. Returns whether it was new.
+    #[inline]
+    pub fn insert(&mut self, property: Property) -> bool {
+        let is_new = !self.contains(property);
+        self.0 |= 1 << property as u32;
+        is_new
+    }
+
+    /// Removes a property, if the set has it.
+    pub fn remove(&mut self, property: Property) {
+        self.0 &= !(1 << property as u32);
+    }
+
+    /// Whether the property was inserted.
+    #[inline]
+    pub fn contains(self, property: Property) -> bool {
+        self.0 & (1 << property as u32) != 0
+    }
+
+    /// Returns the properties that are in either set.
+    #[must_use]
+    pub fn union(self, other: PropertySet) -> PropertySet {
+        PropertySet(self.0 | other.0)
+    }
+
+    /// Whether `other` has all of its properties.
+    #[inline]
+    pub fn is_subset_of(self, other: PropertySet) -> bool {
+        self.0 & !other.0 == 0
+    }
+
+    /// Iterates in the order of [`Property::ALL`].
+    #[inline]
+    pub fn iter(mut self) -> impl Iterator<Item = Property> {
+        std::iter::from_fn(move || {
+            let first = (self.0 != 0).then(|| self.0.trailing_zeros())?;
+            self.0 ^= 1 << first;
+            Some(Property::ALL[first as usize])
+        })
+    }
+}
+
+/// The results of a node's checks after one step. A property whose premise was false is in neither set.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[must_use]
+pub struct Checked {
+    /// The properties whose premises and statements were true.
+    pub held: PropertySet,
+    /// The properties whose premises were true, and whose statements were false.
+    pub violated: PropertySet,
+}
+
+impl Checked {
+    /// Returns the result of a single check whose premise is true.
+    pub fn of(property: Property, holds: bool) -> Self {
+        let mut checked = Checked::default();
+        checked.record(property, holds);
+        checked
+    }
+
+    /// Adds the result of a check whose premise is true.
+    #[inline(always)]
+    pub fn record(&mut self, property: Property, holds: bool) {
+        if holds {
+            self.held.insert(property);
+        } else {
+            std::hint::cold_path();
+            self.violated.insert(property);
+        }
+    }
+
+    /// Returns the violated property that comes first in [`Property::ALL`].
+    pub fn first_violation(self) -> Option<Property> {
+        self.violated.iter().next()
     }
 }

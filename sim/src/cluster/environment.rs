@@ -274,7 +274,7 @@ impl NodeEffects<'_> {
                 );
             }
             (node::Event::Appended { replica, batch, .. }, Some(timestamps)) => {
-                timestamps.appended(batch, replica, now, &mut monitor.stats, self.observer);
+                timestamps.appended(batch, replica, now, monitor, self.observer);
             }
             _ => {}
         }

@@ -17,6 +17,8 @@ pub enum Cause {
     PowerLoss,
     /// A broker led without the records of its lost disk.
     DiskLoss,
+    /// Only a fetch at the log end offset counted as caught up (KAFKA-4485).
+    MovingLogEnd,
     /// A follower joined a new leader's ISR without all committed records (KAFKA-7128).
     JoinedEarly,
     /// A known bug that the profile has.
@@ -33,12 +35,13 @@ impl serde::Serialize for Cause {
 
 impl Cause {
     /// The causes that are not a [`Defect`].
-    pub const GENERAL: [Cause; 7] = [
+    pub const GENERAL: [Cause; 8] = [
         Cause::AcksZero,
         Cause::AcksOne,
         Cause::UncleanElection,
         Cause::PowerLoss,
         Cause::DiskLoss,
+        Cause::MovingLogEnd,
         Cause::JoinedEarly,
         Cause::Unknown,
     ];
@@ -79,6 +82,11 @@ impl Cause {
             Cause::DiskLoss => (
                 "disk-loss",
                 "A broker lost its disk with the records, and it led without them.",
+            ),
+            Cause::MovingLogEnd => (
+                "KAFKA-4485",
+                "Each fetch read all records, but new ones arrived before the next fetch. Only a fetch that starts at \
+                 the log end counts as caught up (0.9.0 to 0.10.1).",
             ),
             Cause::JoinedEarly => (
                 "KAFKA-7128",

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{Cause, Span};
+use super::{Cause, Evaluation, Span};
 use crate::properties::Property;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
@@ -246,14 +246,14 @@ pub enum Evidence {
         /// It is blamed if the partition does not recover.
         cause: Cause,
     },
-    /// A node found that its own state violates a property.
-    Violated {
+    /// A node or the monitor has checked a property. Only violations are reported more than once.
+    Evaluated {
         /// The index of the partition, counted across all topics.
         partition: u32,
-        /// The guarantee or self-check that failed.
+        /// A guarantee or a self-check.
         property: Property,
-        /// [`Cause::Unknown`] if nothing explains it.
-        cause: Cause,
+        /// The result of this check.
+        evaluation: Evaluation,
     },
     /// A fault stopped a broker, or began its shutdown.
     StoppedByFault {
@@ -283,17 +283,6 @@ pub enum Evidence {
     DisturbanceBegan,
     /// It also suspends a fault whose operator waits for the cluster.
     DisturbanceEnded,
-}
-
-impl Evidence {
-    /// A violation without a known cause.
-    pub(crate) fn unexplained(partition: u32, property: Property) -> Self {
-        Self::Violated {
-            partition,
-            property,
-            cause: Cause::Unknown,
-        }
-    }
 }
 
 /// The records of one producer for one partition. They are numbered from 0, in the order in which

@@ -3,7 +3,9 @@
 //! The final log of a partition is the log of its elected leader when the run ends. An allowance
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
-use super::{Allowance, Cause, Health, LatencyQuantiles, Overview, Recovery, Stall};
+use super::{
+    Allowance, Cause, Evaluation, Evaluations, Health, LatencyQuantiles, Overview, Recovery, Stall,
+};
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
@@ -17,6 +19,8 @@ pub struct Findings {
     pub reads: ReadCounts,
     /// What mirrors duplicated or skipped.
     pub mirrors: MirrorCounts,
+    /// The result of each property that was checked.
+    pub evaluations: Evaluations,
     /// In order of time; one for each partition, property, cause and allowance.
     pub violations: Vec<Violation>,
     /// In order of time. Their records add up to [`RecordCounts::lost`].
@@ -46,8 +50,6 @@ pub struct Findings {
     pub recovery_time: Option<SimDuration>,
     /// The totals of the cluster over time, for plots.
     pub overview: Overview,
-    /// Whether a leader appended any record of an idempotent producer.
-    pub has_idempotence: bool,
     /// The fixed bugs, if this run repeats another to confirm a cause. Callers only get such a run
     /// if a self-check fails in it.
     pub fixes: Vec<Cause>,
@@ -224,8 +226,41 @@ impl Findings {
         }
     }
 
+    /// Records the result of a check that is not about single records.
+    #[inline(always)]
+    pub(super) fn record(
+        &mut self,
+        property: Property,
+        evaluation: Evaluation,
+        at: SimTime,
+        partition: usize,
+    ) {
+        match evaluation {
+            Evaluation::Violated(cause) => self.add(Violation::new(property, cause, at, partition)),
+            _ => _ = self.evaluations.record(property, evaluation),
+        }
+    }
+
+    /// Replaces the result of `recovers` with one that is not a violation.
+    pub fn excuse_recovery(&mut self, recovery: Recovery) {
+        self.violations
+            .retain(|it| it.property != Property::Recovers);
+        self.evaluations.forget(Property::Recovers);
+        self.set_recovery(recovery);
+    }
+
+    pub(super) fn set_recovery(&mut self, recovery: Recovery) {
+        self.recovery = recovery;
+        if let Some(evaluation) = recovery.evaluation() {
+            self.evaluations.record(Property::Recovers, evaluation);
+        }
+    }
+
     /// Adds a violation, or its records to an equal one of the same partition.
+    #[cold]
     pub(super) fn add(&mut self, violation: Violation) {
+        self.evaluations
+            .record(violation.property, Evaluation::Violated(violation.cause));
         let key = |violation: &Violation| {
             (
                 violation.partition,

@@ -2,10 +2,11 @@
 //!
 //! A partition is unhealthy if it is under-replicated, offline or not writable. The quiet time is
 //! the time without faults after which every partition must be healthy, and every reassignment complete.
+//! A healthy partition must then commit the valid records that are offered.
 
 use std::collections::BTreeSet;
 
-use super::{Cause, Status};
+use super::{Cause, DELAY_THRESHOLD, Evaluation, Status};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::profile::Defect;
 
@@ -20,21 +21,46 @@ pub enum Recovery {
     NoFault,
     /// Not tested: a fault lasted, or a broker was down, when the run ended.
     FaultActive,
-    /// Not tested: the run ended less than this long after the last fault.
-    TooShort(SimDuration),
+    /// Not tested: the run ended less than the quiet time after the last fault.
+    TooShort,
     /// Not tested: a follower was fetching, but had not caught up with the load.
     CatchingUp,
     /// Not tested: a network card, disk or socket buffer was still the limit.
     AtCapacity,
+    /// Not tested: records were waiting for a commit, but not yet for the quiet time.
+    AwaitingCommit,
     /// Every partition recovered.
     Held,
-    /// A partition stayed unhealthy, or in a reassignment, for the whole quiet time after the last fault.
+    /// A partition stayed unhealthy, in a reassignment or without commits for the whole quiet time after the last fault.
     Violated,
+}
+
+impl Recovery {
+    /// Returns the result of `recovers`; `None` if its premise was false.
+    pub(super) fn evaluation(self) -> Option<Evaluation> {
+        use Evaluation::{Held, NotPromised, Violated};
+        Some(match self {
+            Recovery::NoFault => return None,
+            Recovery::FaultActive => NotPromised("a fault lasts to the end"),
+            Recovery::TooShort => {
+                NotPromised("the run ends less than twice the longest timeout after the last fault")
+            }
+            Recovery::CatchingUp => NotPromised("a follower is still catching up"),
+            Recovery::AtCapacity => {
+                NotPromised("a network card, disk or socket buffer is still the limit")
+            }
+            Recovery::AwaitingCommit => NotPromised("records still wait for a commit"),
+            Recovery::Held => Held,
+            Recovery::Violated => Violated(Cause::Unknown),
+        })
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionHealth {
     status: Status,
+    /// When it last had too few members or no leader.
+    writable_since: SimTime,
     /// Since when a failure has made it unhealthy. Kafka cannot recover from wrong settings.
     failing_since: Option<SimTime>,
     reassigning_since: Option<SimTime>,
@@ -48,6 +74,10 @@ struct PartitionHealth {
     at_capacity: Option<SimTime>,
     /// The defect that keeps the partition from making progress, if one was reported.
     stalled_by: Option<Cause>,
+}
+
+fn can_commit(status: Status) -> bool {
+    !(status.is_offline || status.is_unavailable || status.is_under_min_isr)
 }
 
 impl PartitionHealth {
@@ -82,6 +112,9 @@ impl RecoveryCheck {
     pub(crate) fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
         let health = &mut self.partitions[partition];
         let old = std::mem::replace(&mut health.status, status);
+        if !can_commit(old) {
+            health.writable_since = at;
+        }
         // Reaching or leaving `min.insync.replicas` alone is no progress.
         if status
             == (Status {
@@ -171,15 +204,25 @@ impl RecoveryCheck {
         self.last_fault_end.filter(|_| !self.is_fault_active())
     }
 
+    /// Returns since when nothing has kept a partition from committing records; `SimTime::MAX` if something does.
+    pub(crate) fn ready_at(&self, partition: usize) -> SimTime {
+        let health = &self.partitions[partition];
+        let quiet_since = self.quiet_since().filter(|_| can_commit(health.status));
+        quiet_since.map_or(SimTime::MAX, |since| since.max(health.writable_since))
+    }
+
     /// Returns the result, and the partitions that did not recover, each with the cause.
     ///
     /// A partition did not recover if it was unhealthy, or in a reassignment, for all of the last
     /// `quiet_time`, with no fault in that time. A full resource that its replicas need excuses a
     /// partition, unless it is offline or a known defect stalls it.
+    ///
+    /// `stalls` has for each partition the time since [`Self::ready_at`] in which valid records got no commit.
     pub(crate) fn finish(
         &self,
         end: SimTime,
         quiet_time: SimDuration,
+        stalls: &[SimDuration],
     ) -> (Recovery, Vec<(usize, Cause)>) {
         let quiet_since = self.quiet_since();
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
@@ -187,7 +230,8 @@ impl RecoveryCheck {
         let (mut unrecovered, mut is_catching_up, mut is_at_capacity) = (Vec::new(), false, false);
         for (partition, health) in self.partitions.iter().enumerate() {
             let is_overdue = is_older(health.failing_since, quiet_time)
-                || is_older(health.reassigning_since, quiet_time);
+                || is_older(health.reassigning_since, quiet_time)
+                || stalls[partition] >= quiet_time;
             let is_excused = is_recent(health.at_capacity) && !health.status.is_offline;
             is_at_capacity |= is_excused
                 && (is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync());
@@ -207,10 +251,11 @@ impl RecoveryCheck {
         let recovery = match quiet_since {
             None if self.is_fault_active() => Recovery::FaultActive,
             None => Recovery::NoFault,
-            Some(since) if end - since < quiet_time => Recovery::TooShort(quiet_time),
+            Some(since) if end - since < quiet_time => Recovery::TooShort,
             Some(_) if !unrecovered.is_empty() => Recovery::Violated,
             Some(_) if is_at_capacity => Recovery::AtCapacity,
             Some(_) if is_catching_up => Recovery::CatchingUp,
+            Some(_) if stalls.iter().any(|&it| it > DELAY_THRESHOLD) => Recovery::AwaitingCommit,
             Some(_) => Recovery::Held,
         };
         (recovery, unrecovered)

@@ -348,10 +348,10 @@ fn the_producer_is_not_blamed_if_a_leader_did_not_recognise_a_retry() {
     let (mut script, term) = Script::new();
     let (batch, cause) = (script.send(0), Cause::Unknown);
     script.append(batch, term, 0, &[1]);
-    script.event(Evidence::Violated {
+    script.event(Evidence::Evaluated {
         partition: 0,
         property: Property::RetryIsRecognised,
-        cause,
+        evaluation: false.into(),
     });
     script.event(Evidence::Renumbered { batch });
     script.append(batch, term, 1, &[1]);
@@ -531,7 +531,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         found.recovery
     };
     assert_eq!(recovery(10_000, None), Recovery::Violated);
-    assert_eq!(recovery(50_000, None), Recovery::TooShort(ms(60_000)));
+    assert_eq!(recovery(50_000, None), Recovery::TooShort);
     assert_eq!(
         recovery(10_000, Some(Evidence::StoppedByFault { broker: 3 })),
         Recovery::FaultActive

@@ -113,7 +113,7 @@ impl Partition {
                 .leader
                 .become_leader(&settings, self.leader.isr(), self.now),
         }
-        if let Err(failure) = check_step(&self.leader, &mut self.memory) {
+        if let Some(failure) = check_step(&self.leader, &mut self.memory).first_violation() {
             panic!("{input:?}: {failure}: {:?}", self.leader);
         }
         for slot in self.leader.isr().iter().filter(|&slot| slot != 0) {

@@ -93,6 +93,44 @@ pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
     }
 }
 
+/// Gives a few clusters a partition that gets new records during almost every round trip of a fetch.
+///
+/// A slow link achieves that with little load. It needs several producers, because a broker handles one request of
+/// each connection at a time, and `acks=all` makes that request wait for the followers.
+pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) {
+    let has_small_fetches = file
+        .settings
+        .as_ref()
+        .is_some_and(|it| it.has("replica.fetch.max.bytes"));
+    if has_small_fetches || !random.one_in(16) {
+        return;
+    }
+    let latency = Distribution::Constant(SimDuration::from_millis(50));
+    file.links.entry("follower".to_owned()).or_default().latency = Some(Delay(latency));
+    // The longest timeout decides the length of a run.
+    let timeout = file.producers[0]
+        .settings
+        .get::<Duration>("request.timeout.ms");
+    file.producers.extend((0..4).map(|index| {
+        Producer {
+            name: format!("busy{index}"),
+            topic: Some("a".into()),
+            partition: Some(Partitioner::Fixed(0)),
+            record_bytes: Some(Bytes(10)),
+            arrivals: Some(Arrivals {
+                kind: Some(ArrivalKind::Poisson),
+                rate: Some(Rate::Events(5.0)),
+                ..Arrivals::default()
+            }),
+            settings: Settings::default()
+                .with("acks", Acks::All)
+                .with("request.timeout.ms", timeout)
+                .with(SETUP_TIMEOUT, timeout),
+            ..Producer::default()
+        }
+    }));
+}
+
 /// Gives some clusters threads that are slow, or that take no time.
 pub(crate) fn draw_races(settings: &mut Settings, profile: &Profile, random: &mut Random) {
     let controller = (profile.controller.has_zookeeper()).then_some("controller.partition.time");

@@ -207,6 +207,7 @@ impl Generator {
             &self.profile,
             &mut stream("races"),
         );
+        cluster::draw_busy_partition(file, &mut stream("busy"));
         let random = &mut stream("extras");
         if self.draws_extras() {
             for needs in [FaultKind::needs_mirror, FaultKind::needs_share_group] {

@@ -9,7 +9,7 @@ use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::{History, Span};
 use crate::profile::Defect;
-use crate::property::Property;
+use crate::property::{Property, PropertySet};
 use crate::time::{SimDuration, SimTime};
 use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 
@@ -76,6 +76,8 @@ pub enum Event<'a> {
         /// The previous high watermark. It can equal the new one.
         from: Offset,
     },
+    /// A scripted fault makes this leader act as if that follower had been silent for the lag time.
+    LagTimedOut(&'a Replica, ReplicaSlot),
     /// A leader runs its periodic ISR check.
     IsrChecking {
         /// The leader.
@@ -218,11 +220,13 @@ pub enum Event<'a> {
 
     /// A defect keeps a partition from recovering.
     Stalled(PartitionIndex, Defect),
+    /// The checks of these properties have passed, with true premises.
+    Held(PartitionIndex, PropertySet),
     /// A property check has failed. `known_cause` is `None` if no known defect explains it.
     Violated {
         /// The partition whose state is wrong.
         partition: PartitionIndex,
-        /// The first property that the check found violated.
+        /// The guarantee or self-check that failed.
         property: Property,
         /// The explanation, if the node has one.
         known_cause: Option<KnownCause>,

@@ -8,8 +8,8 @@
 pub mod partition;
 pub mod timestamps;
 
-pub use crate::property::{Property, PropertySet, Suspended};
-use crate::{Offset, PartitionLeader, ReplicaSet};
+pub use crate::property::{Checked, Property, PropertySet, Subject};
+use crate::{LeaderSettings, Offset, PartitionLeader, ReplicaSet, TimeMs};
 
 /// The state that [`check_step`] carries from one step to the next under one leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
@@ -37,45 +37,80 @@ impl InvariantState {
 }
 
 /// Checks a leader's offsets after a step, and updates `previous` for the next one.
-///
-/// # Errors
-/// The first violated property.
 #[inline(always)]
 pub fn check_step<const R: usize>(
     leader: &PartitionLeader<R>,
     previous: &mut InvariantState,
-) -> Result<(), Property> {
-    let checked = first_violation(leader, previous).map_or(Ok(()), Err);
-    previous.log_end_offset = leader.log_end_offset();
-    previous.high_watermark = leader.high_watermark();
+) -> Checked {
+    use Property::*;
+    let (log_end_offset, high_watermark) = (leader.log_end_offset(), leader.high_watermark());
+    let joined = leader.maximal_isr().without(previous.members);
+    let mut checked = Checked::default();
+    checked.record(IsrContainsLeader, leader.isr().contains(leader.slot()));
+    if previous.high_watermark > 0 {
+        checked.record(
+            HighWatermarkMonotonic,
+            high_watermark >= previous.high_watermark,
+        );
+    }
+    if high_watermark > previous.high_watermark {
+        checked.record(
+            HighWatermarkWithinIsr,
+            high_watermark_within(leader, leader.isr()),
+        );
+    } else if !joined.is_empty() && high_watermark > 0 {
+        checked.record(
+            HighWatermarkWithinIsr,
+            high_watermark_within(leader, joined),
+        );
+    }
+    if !joined.is_empty() {
+        checked.record(IsrWithinReplicas, joined.is_subset_of(leader.replicas()));
+    }
+    if previous.log_end_offset > 0 {
+        checked.record(LogEndMonotonic, log_end_offset >= previous.log_end_offset);
+    }
+    if previous.acknowledged_end > 0 {
+        checked.record(
+            AcknowledgedIsCommitted,
+            previous.acknowledged_end <= high_watermark,
+        );
+    }
+    previous.log_end_offset = log_end_offset;
+    previous.high_watermark = high_watermark;
     previous.members = leader.maximal_isr();
     checked
 }
 
+/// Checks `high-watermark-advances` after an append, or after a fetch that raised its follower's offset.
+///
+/// The high watermark must be at least the smallest offset of the maximal ISR and of the followers that were caught
+/// up within the lag time (the comment of `Partition.maybeIncrementLeaderHW`). `now` is the leader's clock. This
+/// function shares no code with the leader's own computation.
+///
+/// Returns `None` if the log is empty, or the ISR is too small for the version to commit anything (KAFKA-15583).
 #[inline(always)]
-fn first_violation<const R: usize>(
+pub fn high_watermark_advances<const R: usize>(
     leader: &PartitionLeader<R>,
-    previous: &InvariantState,
-) -> Option<Property> {
-    let joined = leader.maximal_isr().without(previous.members);
-    let has_risen = leader.high_watermark() > previous.high_watermark;
-    let violated = if leader.high_watermark() < previous.high_watermark {
-        Property::HighWatermarkMonotonic
-    } else if !high_watermark_within(leader, if has_risen { leader.isr() } else { joined }) {
-        Property::HighWatermarkWithinIsr
-    } else if leader.log_end_offset() < previous.log_end_offset {
-        Property::LogEndMonotonic
-    } else if !leader.isr().contains(leader.slot()) {
-        Property::IsrContainsLeader
-    } else if !joined.is_subset_of(leader.replicas()) {
-        Property::IsrWithinReplicas
-    } else if previous.acknowledged_end > leader.high_watermark() {
-        Property::AcknowledgedIsCommitted
-    } else {
+    settings: &LeaderSettings<'_>,
+    now: TimeMs,
+) -> Option<bool> {
+    let is_frozen = settings.high_watermark_frozen_below_min_isr
+        && leader.isr() != leader.replicas()
+        && leader.isr().len() < settings.min_insync_replicas as usize;
+    if is_frozen || leader.log_end_offset() == 0 {
         return None;
+    }
+    let members = leader.maximal_isr();
+    let holds_back = |slot| {
+        let follower = leader.follower(slot);
+        follower.log_end_offset <= leader.high_watermark()
+            && (members.contains(slot) || now - follower.last_caught_up <= settings.lag.time_max)
     };
-    std::hint::cold_path();
-    Some(violated)
+    let followers = members
+        .union(leader.replicas())
+        .without(ReplicaSet::only(leader.slot()));
+    Some(leader.high_watermark() >= leader.log_end_offset() || followers.iter().any(holds_back))
 }
 
 /// Whether the high watermark is at most the log end offsets of the leader and of `members`.
@@ -124,46 +159,49 @@ mod tests {
     #[test]
     fn each_invariant_can_fail_and_is_named() {
         let cases = [
-            (leader(9, 5, 0b111), previous(9, 5, 5), Ok(())),
+            (leader(9, 5, 0b111), previous(9, 5, 5), None),
             (
                 leader(9, 4, 0b111),
                 previous(9, 5, 0),
-                Err(Property::HighWatermarkMonotonic),
+                Some(Property::HighWatermarkMonotonic),
             ),
             (
                 leader(9, 6, 0b111),
                 previous(9, 5, 0),
-                Err(Property::HighWatermarkWithinIsr),
+                Some(Property::HighWatermarkWithinIsr),
             ),
             (
                 leader(9, 10, 0b001),
                 previous(9, 5, 0),
-                Err(Property::HighWatermarkWithinIsr),
+                Some(Property::HighWatermarkWithinIsr),
             ),
-            (leader(9, 6, 0b101), previous(9, 5, 0), Ok(())),
+            (leader(9, 6, 0b101), previous(9, 5, 0), None),
             (
                 leader(8, 5, 0b111),
                 previous(9, 5, 0),
-                Err(Property::LogEndMonotonic),
+                Some(Property::LogEndMonotonic),
             ),
             (
                 leader(9, 5, 0b110),
                 previous(9, 5, 0),
-                Err(Property::IsrContainsLeader),
+                Some(Property::IsrContainsLeader),
             ),
             (
                 leader(9, 5, 0b1001),
                 previous(9, 5, 0),
-                Err(Property::IsrWithinReplicas),
+                Some(Property::IsrWithinReplicas),
             ),
             (
                 leader(9, 5, 0b111),
                 previous(9, 5, 6),
-                Err(Property::AcknowledgedIsCommitted),
+                Some(Property::AcknowledgedIsCommitted),
             ),
         ];
         for (leader, mut previous, expected) in cases {
-            assert_eq!(check_step(&leader, &mut previous), expected);
+            assert_eq!(
+                check_step(&leader, &mut previous).first_violation(),
+                expected
+            );
         }
     }
 
@@ -194,22 +232,61 @@ mod tests {
             members: ReplicaSet::first(3),
             ..previous(9, 6, 0)
         };
-        assert_eq!(check_step(&leader(9, 6, 0b111), &mut seen), Ok(()));
         assert_eq!(
-            check_step(&leader(9, 7, 0b111), &mut seen),
-            Err(Property::HighWatermarkWithinIsr)
+            check_step(&leader(9, 6, 0b111), &mut seen).first_violation(),
+            None
         );
-        assert_eq!(check_step(&leader(9, 7, 0b101), &mut seen), Ok(()));
         assert_eq!(
-            check_step(&leader(9, 7, 0b111), &mut seen),
-            Err(Property::HighWatermarkWithinIsr)
+            check_step(&leader(9, 7, 0b111), &mut seen).first_violation(),
+            Some(Property::HighWatermarkWithinIsr)
         );
+        assert_eq!(
+            check_step(&leader(9, 7, 0b101), &mut seen).first_violation(),
+            None
+        );
+        assert_eq!(
+            check_step(&leader(9, 7, 0b111), &mut seen).first_violation(),
+            Some(Property::HighWatermarkWithinIsr)
+        );
+    }
+
+    #[test]
+    fn a_leader_without_records_tests_no_offset() {
+        let held = check_step(&leader(0, 0, 0b111), &mut previous(0, 0, 0)).held;
+        assert!(
+            held.iter()
+                .eq([Property::IsrContainsLeader, Property::IsrWithinReplicas])
+        );
+    }
+
+    #[test]
+    fn only_members_and_recently_caught_up_followers_may_hold_the_high_watermark_back() {
+        let advances = |high_watermark, isr, min_insync_replicas, caught_up_age: i64| {
+            let settings = LeaderSettings {
+                min_insync_replicas,
+                ..LeaderSettings::built_in(&"kafka-4.4".parse().unwrap())
+            };
+            let now = TimeMs(1_000_000);
+            let mut leader = leader(9, high_watermark, isr);
+            let follower = FollowerState {
+                last_caught_up: now - TimeMs(caught_up_age),
+                ..*leader.follower(1)
+            };
+            leader.set_follower(1, follower);
+            high_watermark_advances(&leader, &settings, now)
+        };
+        assert_eq!(advances(5, 0b011, 1, 30_001), Some(true));
+        assert_eq!(advances(4, 0b011, 1, 0), Some(false));
+        assert_eq!(advances(5, 0b001, 1, 30_000), Some(true));
+        assert_eq!(advances(5, 0b001, 1, 30_001), Some(false));
+        assert_eq!(advances(9, 0b001, 1, 30_001), Some(true));
+        assert_eq!(advances(5, 0b001, 2, 30_001), None);
     }
 
     #[test]
     fn each_step_updates_the_state() {
         let mut seen = previous(0, 0, 0);
-        check_step(&leader(9, 5, 0b111), &mut seen).unwrap();
+        check_step(&leader(9, 5, 0b111), &mut seen).first_violation();
         assert_eq!(
             seen,
             InvariantState {

@@ -9,12 +9,14 @@ mod availability;
 mod catch_up;
 mod intact;
 mod invariants;
+mod membership;
 mod partition;
 mod removal;
 mod retries;
 mod state;
 
 use invariants::InvariantChecker;
+use membership::Membership;
 use partition::{IsrUpdate, PartitionRecord, lag_ms};
 use removal::Progress;
 use retries::Retries;
@@ -29,7 +31,10 @@ use super::spec::ClusterSpec;
 use super::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::change::BrokerIds;
-use crate::history::{self, Batch, Cause, DELAY_THRESHOLD, Evidence, RecordEvent, Span, Stream};
+use crate::history::{
+    self, Batch, Cause, DELAY_THRESHOLD, Evaluation, Evaluations, Evidence, RecordEvent, Span,
+    Stream,
+};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::Replica;
@@ -83,6 +88,8 @@ impl Reporter<'_> {
 pub(super) struct Monitor {
     pub stats: RunSummary,
     pub interest: Interest,
+    /// The results that the history checker has got.
+    reported: Evaluations,
     checks_properties: bool,
     /// The result of [`ClusterSpec::has_limits`].
     has_limits: bool,
@@ -179,6 +186,7 @@ impl Monitor {
 
     pub(crate) fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
+        self.reported = Evaluations::default();
         self.interest = observer.interest();
     }
 
@@ -192,19 +200,28 @@ impl Monitor {
         }
     }
 
-    /// Reports for properties whose premises hold whether each is kept.
-    pub(crate) fn judge(
+    /// Reports the result of a check to the history checker. A `bool` is the value of a statement whose premise is true.
+    #[inline]
+    pub(crate) fn record(
         &mut self,
         PartitionIndex(partition): PartitionIndex,
-        results: impl IntoIterator<Item = (Property, bool)>,
+        property: Property,
+        evaluation: impl Into<Evaluation>,
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
-        for (property, holds) in results {
-            self.stats.exercised.premises.insert(property);
-            if !holds {
-                observer.emit(now, Evidence::unexplained(partition, property));
-            }
+        let evaluation = evaluation.into();
+        if self.reported.record(property, evaluation)
+            || matches!(evaluation, Evaluation::Violated(_))
+        {
+            observer.emit(
+                now,
+                Evidence::Evaluated {
+                    partition,
+                    property,
+                    evaluation,
+                },
+            );
         }
     }
 
@@ -212,9 +229,10 @@ impl Monitor {
     #[inline]
     fn judge_retry(&mut self, batch: &ProduceBatch, holds: bool, out: &mut Reporter<'_>) {
         if self.retries.is_duplicate(batch) {
-            self.judge(
+            self.record(
                 batch.partition,
-                [(Property::RetryIsRecognised, holds)],
+                Property::RetryIsRecognised,
+                holds,
                 out.now,
                 out.observer,
             );
@@ -287,6 +305,9 @@ impl Monitor {
         match event {
             Event::FetchServed => self.stats.fetches += 1,
             Event::FetchWaits => self.stats.fetches_delayed += 1,
+            Event::Held(_, properties) => {
+                return !properties.is_subset_of(self.reported.ever_held());
+            }
             Event::BatchCommitted(_) => return !self.committed.is_empty(),
             _ => return true,
         }
@@ -306,6 +327,7 @@ impl Monitor {
         if self.has_invariants() {
             self.touch(*event, broker, out.config);
         }
+        self.check_membership(event, out);
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
         let id = |replica: &Replica| history::Replica {
@@ -614,11 +636,21 @@ impl Monitor {
                 known_cause,
             } => {
                 let cause = known_cause.map_or(Cause::Unknown, Cause::from);
-                out.emit(Evidence::Violated {
-                    partition: partition.0,
+                self.partitions[partition]
+                    .membership
+                    .on_violation(property, cause);
+                self.record(
+                    partition,
                     property,
-                    cause,
-                });
+                    Evaluation::Violated(cause),
+                    now,
+                    out.observer,
+                );
+            }
+            Event::Held(partition, properties) => {
+                for property in properties.iter() {
+                    self.record(partition, property, Evaluation::Held, now, out.observer);
+                }
             }
             Event::IsrProposed(partition, slots) => {
                 let proposal = Change::IsrProposed {
@@ -628,7 +660,10 @@ impl Monitor {
                 };
                 self.publish(proposal, out);
             }
-            Event::IsrChecked(_) | Event::FetchServed | Event::FetchWaits => {}
+            Event::IsrChecked(_)
+            | Event::LagTimedOut(..)
+            | Event::FetchServed
+            | Event::FetchWaits => {}
         }
     }
 
@@ -709,31 +744,33 @@ impl Monitor {
         let record = &mut self.partitions[partition];
         if leads {
             let epoch = state.leader_epoch();
-            if (0..)
+            let is_shared = (0..)
                 .zip(record.epochs)
-                .any(|(other, other_epoch)| other_epoch == epoch && other != slot)
-            {
-                out.emit(Evidence::unexplained(
-                    partition.0,
-                    Property::OneLeaderPerEpoch,
-                ));
-            }
+                .any(|(other, other_epoch)| other_epoch == epoch && other != slot);
             if record.epochs[record.latest] <= epoch || record.latest == slot {
                 record.latest = slot;
                 record.final_log = None;
                 record.progress = Progress::new(state.state(), now);
+                record.membership = Membership::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
             if state.log().high_watermark < state.log().log_end_offset {
                 record.behind_since[slot] = record.behind_since[slot].min(now);
             }
+            self.record(
+                partition,
+                Property::OneLeaderPerEpoch,
+                !is_shared,
+                now,
+                out.observer,
+            );
         } else {
             record.end_stall(slot, now, &mut self.stats);
             if record.latest == slot {
                 record.final_log = Some(state.log());
             }
         }
-        let leader_epoch = record.epochs[slot];
+        let leader_epoch = self.partitions[partition].epochs[slot];
         let role = LocalRoleChange {
             partition: partition.index(),
             broker: self.ids[broker],

@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use super::availability::Outage;
+use super::membership::Membership;
 use super::removal::Progress;
 use super::{Monitor, Reporter, View};
 use crate::cluster::observer::{
@@ -14,7 +15,6 @@ use crate::cluster::observer::{
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Allowance, Cause, Evidence, Span, Status};
-use crate::properties::Property;
 use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
@@ -26,7 +26,7 @@ use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
 pub(super) const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
-/// The monitor's state of one partition. The fields that each batch changes come first, in two cache lines.
+/// The monitor's state of one partition. The fields that each batch changes come first.
 #[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
 pub(super) struct PartitionRecord {
@@ -36,6 +36,7 @@ pub(super) struct PartitionRecord {
     /// offset without advancing. `SimTime::MAX` if it is not below.
     pub behind_since: [SimTime; REPLICAS_MAX],
     pub progress: Progress,
+    pub membership: Membership,
     /// By slot: the latest epoch in which that replica led, or -1 if it never did.
     pub epochs: [i32; REPLICAS_MAX],
     /// The replica that began to lead in the highest epoch.
@@ -119,6 +120,7 @@ impl PartitionRecord {
         let mut record = PartitionRecord {
             behind_since: [SimTime::MAX; REPLICAS_MAX],
             progress: Progress::new(state, SimTime::ZERO),
+            membership: Membership::new(state, SimTime::ZERO),
             epochs: [-1; REPLICAS_MAX],
             leader: Some(0),
             leader_epoch: leader.leader_epoch(),
@@ -267,12 +269,6 @@ impl Monitor {
         let original = record.original_replicas;
         if !state.is_reassigning() && replicas != original {
             record.original_replicas = replicas;
-            if !replicas.is_subset_of(original) {
-                self.stats
-                    .exercised
-                    .premises
-                    .insert(Property::ReassignedInSync);
-            }
             let [added, removed] = [replicas.without(original), original.without(replicas)]
                 .map(|slots| self.ids_of(config, partition, slots));
             self.publish(

@@ -6,13 +6,12 @@
 use super::Monitor;
 use crate::cluster::observer::Observer;
 use crate::engine::SimTime;
-use crate::properties::Property;
+use crate::history::Evaluation;
+use crate::properties::{Property, Subject};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::profile::Defect;
-use crate::protocol::{
-    IsrProfile, Offset, PartitionLeader, Profile, ReplicaSet, ReplicaSlot, TimeMs,
-};
+use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
 
@@ -34,6 +33,8 @@ pub(super) struct Progress {
     overdue_end: Offset,
     /// The followers that the current check must remove.
     due: ReplicaSet,
+    /// Why the current check cannot remove them.
+    excuse: Option<&'static str>,
 }
 
 impl Progress {
@@ -78,25 +79,11 @@ impl Progress {
     }
 }
 
-/// Whether a profile promises the property. Other rules, and KIP-501, keep such a follower on purpose.
-fn is_promised(profile: &Profile) -> bool {
-    use IsrProfile::{MaxMessages, Proposed4485};
-    profile.custom.is_none()
-        && !matches!(profile.isr_profile, MaxMessages | Proposed4485)
-        && profile.defects.contains(Defect::Kafka8733)
-}
-
 impl Monitor {
-    fn suspend_removals(&mut self, reason: &'static str) {
-        let suspended = &mut self.stats.exercised.suspended;
-        suspended.add(&[Property::LeavesInTime], reason);
-    }
-
     /// Excuses the current check, because ZooKeeper has refused its change.
     pub(super) fn excuse_refused_removal(&mut self, partition: PartitionIndex) {
-        if !std::mem::take(&mut self.partitions[partition].progress.due).is_empty() {
-            self.suspend_removals("not promised when ZooKeeper refuses the change");
-        }
+        self.partitions[partition].progress.excuse =
+            Some("not promised when ZooKeeper refuses the change");
     }
 
     /// Notes the followers that a broker's ISR check must remove. Returns whether there are any.
@@ -106,30 +93,25 @@ impl Monitor {
         config: &Config,
         now: SimTime,
     ) -> bool {
+        if !Property::LeavesInTime.applies(&Subject::of(&config.profile)) {
+            return false;
+        }
         let is_removing = |it: &Replica| !it.state().isr().is_subset_of(it.state().replicas());
         let may_fail =
             config.profile.defects.contains(Defect::Kafka9672) && replicas.iter().any(is_removing);
-        if !is_promised(&config.profile) {
-            self.suspend_removals("not promised by this version or rule");
-            return false;
-        } else if may_fail {
-            self.suspend_removals("not promised during a reassignment with KAFKA-9672");
-            return false;
-        }
         let mut is_any_due = false;
         for replica in replicas {
             let (state, partition) = (replica.state(), replica.partition());
             let progress = &mut self.partitions[partition].progress;
             if state.is_leading() && progress.leader == state.slot() {
-                let lag_max = config.leader.lag.time_max;
-                let overdue = progress.overdue(state, now, lag_max);
+                progress.due = progress.overdue(state, now, config.leader.lag.time_max);
+                is_any_due |= !progress.due.is_empty();
                 // A leader has only one proposal at a time.
-                if state.proposed_isr().is_none() {
-                    progress.due = overdue;
-                    is_any_due |= !overdue.is_empty();
-                } else if !overdue.is_empty() {
-                    self.suspend_removals("not promised while an ISR change is pending");
-                }
+                progress.excuse = if state.proposed_isr().is_some() {
+                    Some("not promised while an ISR change is pending")
+                } else {
+                    may_fail.then_some("not promised during a reassignment with KAFKA-9672")
+                };
             }
         }
         is_any_due
@@ -142,23 +124,22 @@ impl Monitor {
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
+        let blocked = broker
+            .waits_for_zookeeper()
+            .then_some("not promised while ZooKeeper blocks the leader");
         for replica in broker.replicas() {
             let (state, partition) = (replica.state(), replica.partition());
-            let due = std::mem::take(&mut self.partitions[partition].progress.due);
+            let progress = &mut self.partitions[partition].progress;
+            let due = std::mem::take(&mut progress.due);
             if due.is_empty() {
                 continue;
             }
-            if broker.waits_for_zookeeper() {
-                self.suspend_removals("not promised while ZooKeeper blocks the leader");
-            } else {
-                let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
-                self.judge(
-                    partition,
-                    [(Property::LeavesInTime, kept.is_empty())],
-                    now,
-                    observer,
-                );
-            }
+            let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
+            let evaluation = match progress.excuse.or(blocked) {
+                Some(reason) => Evaluation::NotPromised(reason),
+                None => kept.is_empty().into(),
+            };
+            self.record(partition, Property::LeavesInTime, evaluation, now, observer);
         }
     }
 }

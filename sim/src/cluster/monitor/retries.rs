@@ -4,6 +4,7 @@
 //! It keeps its own list of appends, and does not read the leader's sequence numbers.
 
 use crate::cluster::spec::ClusterSpec;
+use crate::properties::{Property, Subject};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::ProduceBatch;
 use crate::protocol::{Offset, TermId};
@@ -64,8 +65,8 @@ impl Retries {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
         let producers = (0..).zip(&spec.producers).map(|(id, producer)| {
             let partitions = spec.partitions_written_by(id);
-            let is_promised =
-                producer.settings.enable_idempotence && spec.profile.keeps_five_batches;
+            let is_promised = producer.settings.enable_idempotence
+                && Property::RetryIsRecognised.applies(&Subject::of(&spec.profile));
             let count = if is_promised { partitions.len() } else { 0 };
             (partitions.start, vec![Latest::EMPTY; count])
         });

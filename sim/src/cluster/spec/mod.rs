@@ -23,6 +23,7 @@ use super::clock::{ClockSpec, TimestampUnit};
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::history::Stream;
 use crate::invariant::Invariant;
+use crate::properties::Subject;
 use crate::protocol::client::{ProducerSettings, Stickiness};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
 use crate::protocol::profile::ClientProfile;
@@ -105,6 +106,20 @@ impl ClusterSpec {
             .map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
         let join_delay = join_delay_ms.to_duration();
         longest.unwrap_or_default().max(join_delay) * 2
+    }
+
+    /// Returns the facts that decide which properties apply to its runs.
+    pub fn subject(&self) -> Subject<'_> {
+        Subject {
+            profile: &self.profile,
+            has_reassignment: self
+                .faults
+                .iter()
+                .any(|it| it.kind == FaultKind::Reassignment),
+            has_mirror: !self.lag.mirrors.is_empty(),
+            has_share_group: !self.lag.share_groups.is_empty(),
+            has_timestamps: self.topics.iter().any(|it| it.timestamps.is_some()),
+        }
     }
 
     /// Returns about how long the controller and a broker need to change all its partitions.

@@ -20,7 +20,6 @@ use super::properties::PropertyHistory;
 use super::resource::ResourceUsage;
 use crate::engine::SimTime;
 use crate::history::Findings;
-use crate::properties::{PropertySet, Suspended};
 use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
 use crate::protocol::{ProduceError, TimeMs};
@@ -295,10 +294,6 @@ pub struct Exercised {
     pub isr_checks: u64,
     /// Fetches by a replica outside the ISR.
     pub join_attempts: u64,
-    /// The properties of removals, reassignments, retries and lags whose premises held.
-    pub premises: PropertySet,
-    /// The properties whose checks were skipped at some time. They do not count as held.
-    pub suspended: Suspended,
 }
 
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records

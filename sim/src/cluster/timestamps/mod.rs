@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, VecDeque};
 pub(crate) use self::mirror::MirrorTimestamps;
 use self::mirror::Timestamp;
 use crate::cluster::clock::ClockSpec;
+use crate::cluster::monitor::Monitor;
 use crate::cluster::observer::{BatchOutcome, Event, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
 use crate::cluster::summary::{RunSummary, TimestampStats};
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{Evidence, Stream};
+use crate::history::Stream;
 use crate::properties::Property;
 use crate::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use crate::protocol::controller::BrokerId;
@@ -274,7 +275,7 @@ impl Timestamps {
         request: &ProduceBatch,
         leader: &Replica,
         now: SimTime,
-        summary: &mut RunSummary,
+        monitor: &mut Monitor,
         observer: &mut dyn Observer,
     ) {
         let Some(Accepted {
@@ -314,21 +315,36 @@ impl Timestamps {
             records_overwritten: if is_log_append_time { records } else { 0 },
             ..TimestampStats::of_sent(&self.sent, *clock)
         };
-        let mut within_limits = true;
         for (record, &created_at) in self.sent.iter().zip(&self.created) {
             let timestamp = stored.timestamp(record);
-            within_limits &= stored.timestamp_type(record) == TimestampType::LogAppendTime
-                || create_time_within_limits(policy, timestamp, *clock);
+            if stored.timestamp_type(record) != TimestampType::LogAppendTime {
+                let holds = create_time_within_limits(policy, timestamp, *clock);
+                monitor.record(
+                    request.partition,
+                    Property::CreateTimeWithinLimits,
+                    holds,
+                    now,
+                    observer,
+                );
+            }
             stats.add_record(timestamp, created_at, running_max);
             if timestamp != NO_TIMESTAMP {
                 running_max = running_max.max(timestamp);
             }
         }
-        let mut is_monotonic = true;
         if let (true, Some((last, epoch))) =
             (is_log_append_time, before.and_then(|mark| mark.appended))
         {
-            is_monotonic = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
+            if epoch == times.epoch {
+                let holds = log_append_time_is_monotonic(last, *clock);
+                monitor.record(
+                    request.partition,
+                    Property::LogAppendTimeMonotonic,
+                    holds,
+                    now,
+                    observer,
+                );
+            }
             stats.append_time_back_in_epoch = (*clock < last && epoch == times.epoch).into();
             stats.append_time_back_across_epochs = (*clock < last && epoch != times.epoch).into();
         }
@@ -343,15 +359,9 @@ impl Timestamps {
                 leader.log().high_watermark,
             );
         }
-        let violated = match (within_limits, is_monotonic) {
-            (false, _) => Some(Property::CreateTimeWithinLimits),
-            (_, false) => Some(Property::LogAppendTimeMonotonic),
-            _ => None,
-        };
-        if let Some(property) = violated {
-            observer.emit(now, Evidence::unexplained(request.partition.0, property));
-        }
-        summary.add_timestamps(times.topic, Some(request.producer), &stats);
+        monitor
+            .stats
+            .add_timestamps(times.topic, Some(request.producer), &stats);
         self.report(
             request,
             policy,

@@ -42,7 +42,7 @@ pub use topic::{TopicSetting, TopicSettings};
 
 use super::{BrokerId, PartitionIndex, TopicIndex};
 use crate::Offset;
-use crate::property::Property;
+use crate::property::{Checked, Property};
 
 /// The active controller and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -63,8 +63,8 @@ pub struct KraftController {
     next_offset: Offset,
     /// Records that [`KraftController::take_records`] has not drained yet.
     records: Vec<MetadataRecord>,
-    /// The violations of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
-    pub(super) completed_early: Vec<PartitionIndex>,
+    /// The results of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
+    pub(super) completed: Vec<(PartitionIndex, bool)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -111,7 +111,7 @@ impl KraftController {
             tasks: Tasks::default(),
             next_offset: 1,
             records: Vec::new(),
-            completed_early: Vec::new(),
+            completed: Vec::new(),
         }
     }
 
@@ -141,27 +141,27 @@ impl KraftController {
         (!self.topic(entry.topic).partitions.is_empty()).then_some(&entry.state)
     }
 
-    /// Returns the first property that the state of a partition violates.
-    pub(crate) fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
-        let state = self.partition(partition)?;
+    /// Checks the properties of a partition's state.
+    pub(crate) fn check(&self, state: &PartitionState) -> Checked {
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;
         // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
-        if !contains_all(&state.replicas, &state.isr) {
-            Some(Property::IsrWithinReplicas)
-        } else if state
-            .leader
-            .is_some_and(|leader| !state.isr.contains(&leader))
-        {
-            Some(Property::IsrContainsLeader)
-        } else if state.isr.iter().any(|member| state.elr.contains(member)) {
-            Some(Property::IsrAndElrDisjoint)
-        } else if !is_last_member && state.isr.iter().any(is_fenced) {
-            Some(Property::FencedNotInIsr)
-        } else {
-            None
+        let mut checked = Checked::of(
+            Property::IsrWithinReplicas,
+            contains_all(&state.replicas, &state.isr),
+        );
+        if let Some(leader) = state.leader {
+            checked.record(Property::IsrContainsLeader, state.isr.contains(&leader));
         }
+        if !state.elr.is_empty() {
+            let overlap = state.isr.iter().any(|member| state.elr.contains(member));
+            checked.record(Property::IsrAndElrDisjoint, !overlap);
+        }
+        if !is_last_member {
+            checked.record(Property::FencedNotInIsr, !state.isr.iter().any(is_fenced));
+        }
+        checked
     }
 
     /// Returns the partitions of a topic in order; empty if the topic is deleted.
@@ -233,8 +233,8 @@ impl KraftController {
     /// Stores the new state of a partition, updates the indexes, and logs the change.
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
         let old = &mut self.partitions[partition].state;
-        if new.completes_early(old) {
-            self.completed_early.push(partition);
+        if let Some(is_in_sync) = new.completes_in_sync(old) {
+            self.completed.push((partition, is_in_sync));
         }
         self.index.update(partition, old, &new);
         old.clone_from(&new);

@@ -240,7 +240,9 @@ impl Cluster {
         let elr_is_on = controller.rules.eligible_leader_replicas;
         for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
             let is_active = |broker: &BrokerId| controller.is_active(*broker);
-            let broken = controller.violated_invariant(at);
+            let broken = controller
+                .check(controller.partition(at).unwrap())
+                .first_violation();
             let is_allowed = self.has_cancelled && broken == Some(Property::FencedNotInIsr);
             assert!(broken.is_none() || is_allowed, "{broken:?}: {state:?}");
             assert!(
@@ -536,7 +538,9 @@ fn a_broken_partition_is_reported() {
     ] {
         let controller = with_partition(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
         assert_eq!(
-            controller.violated_invariant(PartitionIndex(0)),
+            controller
+                .check(&controller.partitions[0].state)
+                .first_violation(),
             broken,
             "{case:?}"
         );

@@ -171,8 +171,8 @@ impl ZooKeeperController {
         state.replicas = replicas;
         *added = std::mem::take(&mut state.adding);
         self.write(partition, leader, isr, recovery);
-        if self.partitions[partition].state.completes_early(&old) {
-            self.completed_early.push(partition);
+        if let Some(is_in_sync) = self.partitions[partition].state.completes_in_sync(&old) {
+            self.completed.push((partition, is_in_sync));
         }
         is_finished
     }

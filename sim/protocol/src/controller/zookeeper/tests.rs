@@ -427,7 +427,7 @@ fn a_broken_isr_is_reported() {
         let mut controller = controller((2, 6), false);
         alter(&mut controller, 0, (0, 0), &isr).unwrap();
         assert_eq!(
-            ZooKeeper(controller).violated_invariant(FIRST),
+            ZooKeeper(controller).check(FIRST).first_violation(),
             Some(broken)
         );
     }

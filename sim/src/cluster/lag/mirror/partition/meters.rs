@@ -4,6 +4,7 @@ use super::MirrorPartition;
 use crate::cluster::lag::mirror::{MirrorClients, MirrorTask};
 use crate::cluster::observer::{LagParts, LagSample, QuietRises};
 use crate::engine::SimTime;
+use crate::history::Evaluation;
 use crate::properties::Property::*;
 use crate::protocol::mirror::{LagMeter, LagRule, MeterState, Reading};
 use crate::protocol::{Offset, TimeMs};
@@ -76,10 +77,19 @@ impl MirrorPartition {
                 LagMonotone,
                 LagReachesZero,
             ];
-            return monitor.stats.exercised.suspended.add(&all, reason);
+            for it in all {
+                monitor.record(
+                    self.source,
+                    it,
+                    Evaluation::NotPromised(reason),
+                    now,
+                    clients.cx.observer,
+                );
+            }
+            return;
         }
         let mut judge =
-            |it, holds| monitor.judge(self.source, [(it, holds)], now, clients.cx.observer);
+            |it, holds: bool| monitor.record(self.source, it, holds, now, clients.cx.observer);
         let is_corrected = rule == LagRule::JiraCorrected;
         if is_corrected && self.task.in_flight() == 0 && self.task.committable() == Some(end - 1) {
             judge(LagReachesZero, lag == Some(0));

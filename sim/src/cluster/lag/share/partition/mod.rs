@@ -19,7 +19,8 @@ use crate::cluster::observer::{Event, LagParts, LagSample, QuietRises};
 use crate::cluster::spec::ShareGroupSpec;
 use crate::cluster::summary::{SHARE_RULE, ShareCounts};
 use crate::engine::SimTime;
-use crate::properties::{Property, Suspended};
+use crate::history::Evaluation;
+use crate::properties::Property;
 use crate::protocol::client::OffsetReset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
@@ -129,10 +130,8 @@ pub(in crate::cluster) struct Partition {
     /// The arrival time of the most recently sent write.
     last_arrival: SimTime,
     premises: Premises,
-    /// The properties that the current step has tested, and whether each held.
-    results: Vec<(Property, bool)>,
-    /// The properties that the current step has skipped.
-    suspended: Suspended,
+    /// The results of the current step's checks.
+    results: Vec<(Property, Evaluation)>,
 }
 
 impl Partition {
@@ -186,7 +185,6 @@ impl Partition {
             last_arrival: SimTime::ZERO,
             premises: Premises::default(),
             results: Vec::new(),
-            suspended: Suspended::default(),
         };
         this.suspend_for_defects();
         this.take_over();
@@ -211,12 +209,9 @@ impl Partition {
             cx.schedule(at, self.group, ShareEvent::Step(self.index));
         }
         let monitor = &mut cx.environment.monitor;
-        monitor
-            .stats
-            .exercised
-            .suspended
-            .append(&mut self.suspended);
-        monitor.judge(self.index, self.results.drain(..), cx.now, cx.observer);
+        for (property, evaluation) in self.results.drain(..) {
+            monitor.record(self.index, property, evaluation, cx.now, cx.observer);
+        }
     }
 
     fn trace(

@@ -1,6 +1,7 @@
 //! The guarantees of `isrlab check share-lag`, under the conditions in which that model keeps them.
 
 use super::Partition;
+use crate::history::Evaluation;
 use crate::properties::Property;
 use crate::protocol::Offset;
 use crate::protocol::share::{RecordState, StateSummary};
@@ -23,26 +24,35 @@ const ACCURACY: &[Property] = &[
 ];
 
 impl Partition {
+    fn record(&mut self, property: Property, evaluation: impl Into<Evaluation>) {
+        self.results.push((property, evaluation.into()));
+    }
+
+    fn suspend(&mut self, properties: &[Property], reason: &'static str) {
+        for &property in properties {
+            self.record(property, Evaluation::NotPromised(reason));
+        }
+    }
+
     /// Suspends the properties of records that the known bugs of this version can break.
     ///
     /// Those of the lag also cover mirrors, so they are only suspended once the group reports a lag.
     pub(super) fn suspend_for_defects(&mut self) {
         let (defects, reason) = (self.spec.settings.defects, "not promised by this version");
         if !self.keeps_offsets() {
-            self.suspended.add(&[Property::NoRecordSkipped], reason);
+            self.suspend(&[Property::NoRecordSkipped], reason);
         }
         if defects.start_offset_moves_back {
-            self.suspended
-                .add(&[Property::StartOffsetNeverBack], reason);
+            self.suspend(&[Property::StartOffsetNeverBack], reason);
         }
         if defects.keeps_expired_locks {
-            self.suspended.add(&[Property::AcquiredUntilExpiry], reason);
+            self.suspend(&[Property::AcquiredUntilExpiry], reason);
         }
     }
 
     fn suspend_lag(&mut self, reason: &'static str) {
-        self.suspended.add(ACCURACY, reason);
-        self.suspended.add(&[Property::LagNeverNegative], reason);
+        self.suspend(ACCURACY, reason);
+        self.suspend(&[Property::LagNeverNegative], reason);
     }
 
     /// Whether the leader lacks the known bugs that skip records or move the start offset back.
@@ -69,12 +79,10 @@ impl Partition {
     pub(super) fn check_advance(&mut self, start: Offset, finished_end: Offset) {
         let new_start = self.leader.start_offset();
         if !self.spec.settings.defects.start_offset_moves_back && new_start != start {
-            self.results
-                .push((Property::StartOffsetNeverBack, new_start > start));
+            self.record(Property::StartOffsetNeverBack, new_start > start);
         }
         if self.keeps_offsets() && new_start != start {
-            self.results
-                .push((Property::NoRecordSkipped, new_start <= finished_end));
+            self.record(Property::NoRecordSkipped, new_start <= finished_end);
         }
     }
 
@@ -82,8 +90,7 @@ impl Partition {
     pub(super) fn check_records(&mut self) {
         let end = self.leader.end_offset();
         if self.keeps_offsets() && self.leader.start_offset() < end {
-            self.results
-                .push((Property::NoRecordSkipped, self.end_of(|_| true) >= end));
+            self.record(Property::NoRecordSkipped, self.end_of(|_| true) >= end);
         }
         if !self.spec.settings.defects.keeps_expired_locks {
             let acquired = self
@@ -92,7 +99,7 @@ impl Partition {
                 .filter(|(_, it)| it.state == RecordState::Acquired);
             let are_locked = acquired.map(|(_, it)| it.lock.is_some()).min();
             self.results
-                .extend(are_locked.map(|holds| (Property::AcquiredUntilExpiry, holds)));
+                .extend(are_locked.map(|holds| (Property::AcquiredUntilExpiry, holds.into())));
         }
     }
 
@@ -109,9 +116,9 @@ impl Partition {
             return self
                 .suspend_lag("not promised for a share group while the high watermark is behind");
         }
-        self.results.push((Property::LagNeverNegative, lag >= 0));
+        self.record(Property::LagNeverNegative, lag >= 0);
         if self.counts.writes_failed > 0 {
-            self.suspended.add(
+            self.suspend(
                 ACCURACY,
                 "not promised for a share group after a failed write",
             );
@@ -121,16 +128,14 @@ impl Partition {
         let pending = self.leader.runs().filter(|(_, it)| it.pending.is_some());
         let pending: Offset = pending.map(|(run, _)| run.len()).sum();
         let backlog = self.true_lag(end);
-        self.results
-            .push((Property::LagNeverUnderstated, lag >= backlog - pending));
+        self.record(Property::LagNeverUnderstated, lag >= backlog - pending);
         if let Some((previous, _)) = self.rises.last.filter(|last| last.1 == end) {
-            self.results.push((Property::LagMonotone, lag <= previous));
+            self.record(Property::LagMonotone, lag <= previous);
         }
         if premises.log_start_max > 0 {
-            self.suspended
-                .add(&[Property::LagExact], "not promised after a deletion");
+            self.suspend(&[Property::LagExact], "not promised after a deletion");
         } else if premises.writes_in_flight == 0 && summary == self.summary() {
-            self.results.push((Property::LagExact, lag == backlog));
+            self.record(Property::LagExact, lag == backlog);
         }
     }
 }
