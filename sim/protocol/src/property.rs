@@ -158,6 +158,18 @@ properties! {
         premise: "a leader changes its ISR",
         applies: |_| true,
     }
+    Guarantee LogEndMonotonic {
+        name: "log-end-holds",
+        sentence: "the log end offset never falls under one leader",
+        premise: "a leader has a record",
+        applies: |_| true,
+    }
+    Guarantee AcknowledgedIsCommitted {
+        name: "acked-by-isr",
+        sentence: "no record acknowledged with acks=all is at or above the high watermark",
+        premise: "a record is acknowledged with acks=all",
+        applies: |_| true,
+    }
     Guarantee IsrContainsLeader {
         name: "isr-contains-leader",
         sentence: "the ISR contains the leader",
@@ -281,18 +293,6 @@ properties! {
         sentence: "LogAppendTime never falls under one leader",
         premise: "one leader stores two LogAppendTimes",
         applies: |it| it.has_timestamps,
-    }
-    SelfCheck LogEndMonotonic {
-        name: "log-end-holds",
-        sentence: "the log end offset never falls under one leader",
-        premise: "a leader has a record",
-        applies: |_| true,
-    }
-    SelfCheck AcknowledgedIsCommitted {
-        name: "acked-by-isr",
-        sentence: "no record acknowledged with acks=all is at or above the high watermark",
-        premise: "a record is acknowledged with acks=all",
-        applies: |_| true,
     }
     SelfCheck TimeMonotonic {
         name: "time-moves-forward",
