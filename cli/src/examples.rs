@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, PANIC};
-use isrlab_runner::shrink::{checks, shrink};
+use isrlab_runner::shrink::{Shrunk, checks, shrink};
 use isrlab_runner::{CheckKind, Control, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{Layer, Scenario};
@@ -16,6 +16,8 @@ use crate::interrupt;
 pub(crate) const FOUND: &str = ".found.toml";
 
 /// Writes each example, and adds its files to `results`. An example that cannot be shrunk only gets a `note`.
+///
+/// Examples with the same scenario share one file. It has the name and the story of the first.
 ///
 /// # Errors
 /// If a file cannot be written.
@@ -31,6 +33,8 @@ pub(crate) fn save(
         return Ok(());
     };
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let mut stems = Vec::new();
+    let mut found_files: BTreeMap<String, String> = BTreeMap::new();
     for example in examples.iter_mut() {
         let Example {
             finding,
@@ -51,8 +55,14 @@ pub(crate) fn save(
         if count > 1 {
             stem += &format!("-{count}");
         }
+        let name = format!("{stem}{FOUND}");
+        stems.push(stem);
+        if let Some(shared) = found_files.get(text) {
+            example.files.push(shared.clone());
+            continue;
+        }
+        found_files.insert(text.clone(), name.clone());
         let text = with_story(plan, example).unwrap_or_else(|_| text.clone());
-        let name = stem + FOUND;
         folder.write(
             &name,
             format!("# isrlab fuzz drew this for seed {seed} under {profile}.\n{text}").as_bytes(),
@@ -76,7 +86,7 @@ pub(crate) fn save(
         |index| {
             let example = &examples[index];
             let file = &examples[index].files[0];
-            note(&format!("shrinking {file}"));
+            note(&format!("shrinking {file} for {}", example.finding));
             let shrunk = load(plan, example).and_then(|it| {
                 shrink(
                     &it,
@@ -90,16 +100,29 @@ pub(crate) fn save(
             Ok((!interrupt::is_caught()).then_some(shrunk.ok()))
         },
     )?;
-    for (example, shrunk) in examples.iter_mut().zip(shrunk) {
-        let Some(shrunk) = shrunk else { continue };
-        let [name, page] = [".toml", ".story.md"].map(|end| example.files[0].replace(FOUND, end));
-        folder.add(&page)?;
-        write_shrunk(&shrunk, &folder.add(&name)?, false)?;
+    for (index, (example, smallest)) in examples.iter_mut().zip(&shrunk).enumerate() {
+        let Some(smallest) = smallest else { continue };
+        let is_same = |other: &Shrunk| untitled(other) == untitled(smallest);
+        let earlier = (shrunk[..index].iter()).position(|it| it.as_ref().is_some_and(is_same));
+        let stem = &stems[earlier.unwrap_or(index)];
+        let name = format!("{stem}.toml");
+        if earlier.is_none() {
+            folder.add(&format!("{stem}.story.md"))?;
+            write_shrunk(smallest, &folder.add(&name)?, false)?;
+        }
         example.files.insert(0, name);
-        example.other_seeds = shrunk.other_seeds;
-        example.fails_without_faults = shrunk.fails_without_faults;
+        example.other_seeds = smallest.other_seeds;
+        example.fails_without_faults = smallest.fails_without_faults;
     }
     Ok(())
+}
+
+/// Returns a shrunk scenario without its title, which only names the finding.
+fn untitled(shrunk: &Shrunk) -> ScenarioFile {
+    ScenarioFile {
+        title: String::new(),
+        ..shrunk.scenario.file().clone()
+    }
 }
 
 fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {

@@ -173,6 +173,24 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
 }
 
 #[test]
+fn a_run_with_two_findings_is_saved_once() {
+    let lab = lab_with(
+        "[[expect]]\nthat = 'no shrink'\nholds = 'isr_shrinks == 0'\n\
+         [[invariant]]\nname = 'full'\ncondition = 'isr_size == 3'\n",
+    );
+    let search = "isrlab fuzz c.toml --seeds 2 --set fuzz.kinds=shutdown --no-shrink --out f";
+    let got = lab.run_line(search).code(1);
+    let mut files = lab.names("f");
+    files.retain(|name| name.ends_with(".found.toml"));
+    assert_eq!(files.len(), 1, "{files:?}");
+    let rows = got
+        .out
+        .lines()
+        .filter(|line| line.contains('✗') && line.contains(&files[0]));
+    assert_eq!(rows.count(), 2, "{}", got.shown());
+}
+
+#[test]
 fn a_search_without_records_gets_no_green_tick() {
     let lab = Lab::new();
     lab.write("c.toml", CLUSTER.split_once("[[producer]]").unwrap().0);

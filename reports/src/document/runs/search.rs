@@ -108,7 +108,8 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         Some(_) => notes.push("! is allowed by name.".to_owned()),
         None => {}
     }
-    for example in examples() {
+    let distinct = || examples().unique_by(|it| &it.files[0]);
+    for example in distinct() {
         let file = &example.files[0];
         if example.fails_without_faults {
             notes.push(format!("{file} also fails without faults."));
@@ -199,7 +200,7 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         Section::new(
             "examples",
             "Examples",
-            [Block::on_page(examples().map(|example| {
+            [Block::on_page(distinct().map(|example| {
                 Block::command(
                     "Watch it, from this folder:",
                     &play_command(example.files[0].as_ref()),
