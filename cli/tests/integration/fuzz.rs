@@ -280,3 +280,16 @@ fn bad_options_are_refused_before_the_first_run() {
     }
     assert!(lab.names(".").is_empty());
 }
+
+#[test]
+fn the_default_search_finds_kafka_4485_and_shrinks_it_to_a_healthy_cluster() {
+    let lab = Lab::new();
+    lab.run_line("isrlab fuzz --profile kafka-0.10.1 --seeds 128 --no-shrink --out f")
+        .code(1)
+        .out_has("KAFKA-4485");
+    lab.run_line("isrlab shrink f/KAFKA-4485.found.toml --out small.toml");
+    assert!(!lab.read("small.toml").contains("[[fault]]"));
+    lab.run_line("isrlab replay small.toml --no-files")
+        .code(1)
+        .out_has("KAFKA-4485");
+}

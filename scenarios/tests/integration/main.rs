@@ -14,6 +14,7 @@ mod fault_runs;
 mod fetch_cost;
 mod files;
 mod gate;
+mod guarantees;
 mod holds;
 mod invariants;
 mod keys;

@@ -635,3 +635,57 @@ fn producers_with_different_acks_can_alternate_for_long() {
     let second = (1_003..12_000).filter(|offset| offset % 7 == 3).count() as u64;
     assert_eq!((of(Acks::All), of(Acks::Leader)), (10_997 - second, second));
 }
+
+#[test]
+fn a_partition_has_recovered_only_if_it_commits_valid_records() {
+    use isrlab_sim::protocol::ProduceError;
+    // The fault ends at 0 s, the quiet time is 60 s, and the run ends at 100 s.
+    let recovery = |offers_ms: &[u64], offer: &dyn Fn(&mut Script, TermId)| {
+        let (mut script, term) = Script::new();
+        script.event(Evidence::DisturbanceBegan);
+        script.event(Evidence::DisturbanceEnded);
+        for &at in offers_ms {
+            script.now = at_ms(at);
+            offer(&mut script, term);
+        }
+        script.checker.finish(at_ms(100_000)).recovery
+    };
+    let waits = |script: &mut Script, _| _ = script.send(0);
+    assert_eq!(recovery(&[39_000], &waits), Recovery::Violated);
+    assert_eq!(recovery(&[41_000], &waits), Recovery::AwaitingCommit);
+    assert_eq!(recovery(&[99_900], &waits), Recovery::Held);
+
+    let is_only_acknowledged = |script: &mut Script, term| _ = script.write(1, term, 0, &[1, 2, 3]);
+    let is_committed = |script: &mut Script, term| {
+        is_only_acknowledged(script, term);
+        script.event(RecordEvent::HighWatermark {
+            replica: replica(1),
+            from: Some(0),
+            offset: 1,
+        });
+    };
+    assert_eq!(
+        recovery(&[39_000], &is_only_acknowledged),
+        Recovery::Violated
+    );
+    assert_eq!(recovery(&[39_000], &is_committed), Recovery::Held);
+
+    let fails = |error| {
+        move |script: &mut Script, _| {
+            let batch = script.send(0);
+            script.event(RecordEvent::Failed {
+                batch,
+                is_uncertain: false,
+                error: Some(error),
+                age_ns: 0,
+            });
+        }
+    };
+    let (refused, invalid) = (
+        fails(ProduceError::NotLeaderOrFollower),
+        fails(ProduceError::MessageTooLarge),
+    );
+    assert_eq!(recovery(&[10_000, 90_000], &refused), Recovery::Violated);
+    assert_eq!(recovery(&[10_000], &refused), Recovery::Held);
+    assert_eq!(recovery(&[10_000, 90_000], &invalid), Recovery::Held);
+}

@@ -48,6 +48,8 @@ struct Follower {
     offset: Offset,
     /// When the high watermark last passed `offset`.
     passed_at: TimeMs,
+    /// When a fetch last started at the log end; 0 if none has.
+    at_log_end: TimeMs,
     streak: Option<Streak>,
 }
 
@@ -63,6 +65,9 @@ impl Follower {
         lag_time: TimeMs,
     ) {
         let is_idle = offsets.start >= log_end;
+        if is_idle {
+            self.at_log_end = now;
+        }
         let established_at = match self.streak {
             _ if is_idle => now,
             Some(it) if offsets.start >= it.log_end && it.lasts(known, now, lag_time) => {
@@ -111,7 +116,7 @@ impl Membership {
             Follower {
                 offset: leader.follower(slot).log_end_offset.max(committed),
                 passed_at: clock_ms(now),
-                streak: None,
+                ..Follower::default()
             }
         };
         Membership {
@@ -259,8 +264,10 @@ impl Monitor {
         let settings = &out.config.leader;
         let staying = staying(leader);
         for slot in std::mem::take(&mut self.partitions[partition].membership.must_stay).iter() {
-            // Under the old rule this is the time since a fetch started at the log end, so it shows the cause directly.
-            let age = leader.follower(slot).caught_up_age(clock_ms(out.now));
+            // The old rule has timed the follower out, and no fetch has started at the log end. That is no guess, so
+            // the run need not be repeated with the fix.
+            let at_log_end = self.partitions[partition].membership.followers[slot].at_log_end;
+            let age = clock_ms(out.now) - at_log_end.max(leader.follower(slot).last_caught_up);
             let evaluation = if staying.contains(slot) {
                 Evaluation::Held
             } else if settings.rules.caught_up == CaughtUpRule::AtLogEnd

@@ -1,0 +1,97 @@
+//! Which guarantees a run evaluates, and the premises of those of KAFKA-4485.
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
+use isrlab_sim::history::Cause;
+use isrlab_sim::history::Evaluation::{self, Held, Violated};
+use isrlab_sim::properties::Property::{self, *};
+
+/// A record arrives every 10 ms, and a fetch has a round trip of 40 ms. So no fetch starts at the log end.
+const BUSY: &str = r#"title = "A busy partition"
+duration = "40s"
+brokers = 3
+settings."replica.lag.time.max.ms" = "2s"
+topic = [{ name = "t", replicas = [1, 2, 3] }]
+producer = [{ name = "p", rate = "100/s", acks = 1, "records.per.request" = 1 }]
+link.follower.latency = "20ms"
+"#;
+
+fn run(profile: &str, keys: &str) -> RunSummary {
+    let text = format!("{BUSY}compare = '{profile}'\n{keys}");
+    let scenario = Scenario::parse(&text, "busy").unwrap_or_else(|error| panic!("{error}"));
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+    let mut simulation = Simulation::new(&spec, 1).unwrap();
+    simulation
+        .run(&RunOptions::default(), &mut NoObserver, &mut |_| true)
+        .unwrap()
+        .1
+}
+
+fn fault(keys: &str) -> String {
+    format!("fault = [{{ name = 'f', at = '10s', {keys} }}]")
+}
+
+fn result(summary: &RunSummary, property: Property) -> Option<Evaluation> {
+    summary.history.evaluations.get(property)
+}
+
+#[test]
+fn only_the_old_rule_removes_a_follower_that_keeps_up() {
+    for (profile, expected) in [
+        ("kafka-0.8.2", None),
+        ("kafka-0.10.1", Some(Violated(Cause::MovingLogEnd))),
+        ("proposed-4485", Some(Held)),
+        ("kafka-0.10.2", Some(Held)),
+        ("kafka-4.4", Some(Held)),
+    ] {
+        let summary = run(profile, "");
+        assert_eq!(result(&summary, StaysInIsr), expected, "{profile}");
+        assert_eq!(result(&summary, G1), Some(Held), "{profile}");
+    }
+}
+
+#[test]
+fn a_slow_leader_or_follower_does_not_violate_stays_in_isr() {
+    for keys in [
+        "kind = 'pause', broker = 1, for = '4s'",
+        "kind = 'pause', broker = 2, for = '4s'",
+        "kind = 'slow-disk', broker = 1, extra = '4s', for = '10s'",
+        "kind = 'slow-disk', broker = 2, extra = '1800ms', for = '10s'",
+        "kind = 'lag-timeout', broker = 1, follower = 2",
+    ] {
+        let summary = run("kafka-0.10.2", &fault(keys));
+        assert!(summary.isr_shrinks_by_leader > 0, "{keys}");
+        assert_eq!(result(&summary, StaysInIsr), Some(Held), "{keys}");
+    }
+}
+
+#[test]
+fn a_member_that_stays_below_the_high_watermark_violates_g1() {
+    let slow = "settings.'replica.fetch.max.bytes' = 200\n";
+    assert_eq!(result(&run("kafka-4.4", slow), G1), Some(Held));
+    let summary = run(
+        "kafka-4.4",
+        &format!("{slow}defects = ['no-high-watermark-check']"),
+    );
+    assert!(matches!(result(&summary, G1), Some(Violated(_))));
+}
+
+#[test]
+fn the_checks_of_an_election_count_only_after_one() {
+    let crash = fault("kind = 'crash', broker = 1, restart.after = '15s'");
+    let (healthy, crashed) = (run("kafka-4.4", ""), run("kafka-4.4", &crash));
+    for property in [
+        OneLeaderPerEpoch,
+        FencedNotInIsr,
+        TruncationKeepsPrefix,
+        CurrentPartitionEpoch,
+    ] {
+        assert_eq!(result(&healthy, property), None, "{property:?}");
+        assert_eq!(result(&crashed, property), Some(Held), "{property:?}");
+    }
+    let old = run("kafka-0.10.2", &crash);
+    for property in [FencedNotInIsr, IsrAndElrDisjoint, TruncationKeepsPrefix] {
+        assert_eq!(result(&old, property), None, "{property:?}");
+    }
+}
