@@ -1,25 +1,35 @@
 //! The properties and the summary that both lag models share. `timestamps` uses parts of it.
 
 use isrlab_checker::{PropertyInfo, PropertyKind, Verdict};
+use isrlab_sim::properties::Property;
+use isrlab_sim::properties::lag::LagReport;
 use itertools::Itertools;
 
-use crate::check::summary::{self, NO_FAULTS, guarantees};
+use crate::check::summary::{NO_FAULTS, guarantees};
 use crate::check::{Cell, Results};
 use crate::text::listed;
 
-const QUIET: &str = "a lag was reported after the producers stopped";
+/// Describes a guarantee that runs check too.
+pub(crate) const fn guarantee(property: Property) -> PropertyInfo {
+    PropertyInfo::guarantee(property.name(), property.sentence(), property.premise())
+}
 
-pub(crate) const MONOTONE: PropertyInfo = PropertyInfo::guarantee(
-    summary::MONOTONE,
-    "without new records, the lag never rises",
-    QUIET,
-);
+pub(crate) const MONOTONE: PropertyInfo = guarantee(Property::LagMonotone);
 
 pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
     "rise-is-real",
     "without new records, the lag rises only if the backlog rose",
-    QUIET,
+    MONOTONE.premise,
 );
+
+/// Whether `lag` breaks [`MONOTONE`]. It and `previous` were computed from the final end offset `end`.
+pub(crate) fn has_risen(previous: Option<i8>, lag: i8, end: u8) -> bool {
+    let report = |lag: i8| LagReport {
+        lag: lag.into(),
+        end: end.into(),
+    };
+    previous.is_some_and(|it| report(lag).rise_since(report(it)) != Some(0))
+}
 
 /// Returns the results of one property.
 pub(crate) fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {

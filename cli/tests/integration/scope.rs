@@ -79,7 +79,7 @@ fn a_suspended_property_is_not_tested_and_says_why() {
         ("share-lag-loses-acquired", "no-record-lost", "this version"),
         (
             "mirror-lag-source-recreated",
-            "monotone",
+            "never-understated",
             "replaced records",
         ),
         ("kafka-9672", "leaves-in-time", "KAFKA-9672"),
@@ -116,8 +116,58 @@ fn the_defects_of_a_share_group_do_not_suspend_the_guarantees_of_a_mirror() {
         ("never-understated", "held"),
         ("never-negative", "held"),
         ("exact", "not-tested"),
-        ("no-record-lost", "not-tested"),
+        ("no-record-lost", "held"),
     ] {
         assert_eq!(total(&json, name)["check"]["status"], status, "{name}");
+    }
+}
+
+#[test]
+fn a_guarantee_of_the_lag_holds_only_if_its_statement_was_always_true() {
+    let rise = include_str!("../../../scenarios/tests/cases/mirror-rise.toml");
+    let retry = include_str!("../../../scenarios/tests/cases/mirror-overtaken-retry.toml");
+    let reset = include_str!("../../../scenarios/tests/cases/share-offset-reset.toml");
+    let [rewind, beyond] =
+        ["[0]", "[101]"].map(|to| reset.replace("[100]", &format!("{to}, 'process.time' = '2s'")));
+    for (scenario, held, (broken, reason)) in [
+        (
+            rise,
+            ["never-understated", "never-overstated"],
+            ("monotone", "a restart"),
+        ),
+        (
+            retry,
+            ["commits-acknowledged", "never-negative"],
+            ("never-understated", "reordered callbacks"),
+        ),
+        (
+            &rewind,
+            ["exact", "never-negative"],
+            ("monotone", "an offset reset"),
+        ),
+        (
+            &beyond,
+            ["monotone", "no-record-lost"],
+            ("never-negative", "is behind"),
+        ),
+    ] {
+        let lab = Lab::new();
+        lab.write("s.toml", scenario);
+        let json = lab
+            .run_line("isrlab replay s.toml --no-files --format json")
+            .json();
+        for name in held {
+            assert_eq!(
+                total(&json, name)["check"]["status"],
+                "held",
+                "{name}\n{scenario}"
+            );
+        }
+        let check = &total(&json, broken)["check"];
+        assert_eq!(check["status"], "not-tested", "{broken}\n{scenario}");
+        assert!(
+            check["evidence"].as_str().unwrap().contains(reason),
+            "{check}"
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Summarises the results of a check in sentences.
 
 use isrlab_checker::{PropertyKind, Verdict};
+use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
 use super::results::{Cell, ProfileResult, Results, Sentence};
@@ -10,7 +11,10 @@ use crate::text::{capitalize, listed};
 pub(crate) const NO_FAULTS: &str = "without faults";
 
 /// The name of the property that a summary lists first.
-pub(crate) const MONOTONE: &str = "monotone";
+const MONOTONE: [&str; 2] = [
+    Property::LagMonotone.name(),
+    Property::LogAppendTimeMonotonic.name(),
+];
 
 /// Returns a sentence for each property, with lag monotonicity first.
 pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
@@ -52,7 +56,7 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
         .iter()
         .unique_by(|cell| cell.property.as_str());
     cells
-        .sorted_by_key(|cell| cell.property != MONOTONE)
+        .sorted_by_key(|cell| !MONOTONE.contains(&cell.property.as_str()))
         .map(sentence)
         .collect()
 }

@@ -2,6 +2,7 @@
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
+use isrlab_sim::properties::lag::MirrorProgress;
 use itertools::Itertools;
 use stateright::Model;
 
@@ -189,9 +190,17 @@ impl Describe for MirrorLag {
                 state.quiet_backlog
             ),
             "never-understated" => format!(
-                "The lag is {lag}, but the target lacks {} of the records below LEO {}.",
-                state.missing_below(state.seen_end),
-                state.seen_end
+                "The lag is {lag}, but the backlog below LEO {} is {}.",
+                state.seen_end,
+                state.backlog_in(0..state.seen_end.into())
+            ),
+            "never-overstated" => format!(
+                "The lag is {lag}, but the backlog and the age of the inputs explain only {}.",
+                state.lag_limit(self.profile)
+            ),
+            "commits-acknowledged" => format!(
+                "A flush stores offset {}, but the target has not acknowledged every record up to it.",
+                or_unknown(state.committable)
             ),
             "lro-never-back" => format!("The LRO fell from {} to {lro}.", or_unknown(before.lro)),
             "unknown-until-known" => format!("The lag is {lag}, but the LRO is {lro}."),

@@ -1,5 +1,8 @@
 //! The state of the model. Sets of offsets are bit sets.
 
+use std::ops::Range;
+
+use isrlab_sim::properties::lag::MirrorProgress;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 use isrlab_sim::protocol::{Offset, TimeMs};
 
@@ -84,10 +87,25 @@ pub struct MirrorState {
     pub(crate) rose: bool,
     /// The last step raised `quiet_lag`, but not `quiet_backlog`.
     pub(crate) rose_alone: bool,
+    /// `lag` exceeded [`Self::lag_limit`] when it was computed.
+    pub(crate) overstated: bool,
     /// The last step, which was not a restart, lowered the LRO.
     pub(crate) lro_went_back: bool,
     /// Responses that arrived since [`Self::is_done`], up to 2.
     pub(crate) responses_since_done: u8,
+}
+
+impl MirrorProgress for MirrorState {
+    fn records(&self, offsets: Range<Offset>) -> i64 {
+        let offsets = below(offsets.end as u8) & !below(offsets.start as u8);
+        (self.records & offsets).count_ones().into()
+    }
+
+    fn copied(&self) -> impl Iterator<Item = Range<Offset>> {
+        let unacknowledged = self.in_flight & !self.acknowledged;
+        let copied = self.in_target & below(self.position) & !unacknowledged;
+        members(copied).map(Offset::from).map(|at| at..at + 1)
+    }
 }
 
 impl MirrorState {
@@ -96,22 +114,21 @@ impl MirrorState {
         self.lag.map(i64::from)
     }
 
-    /// Counts the records of the source below `end` that are not in the target.
-    pub(crate) fn missing_below(&self, end: u8) -> i64 {
-        i64::from((self.records & !self.in_target & below(end)).count_ones())
+    /// Returns the highest lag that a profile may compute now from `seen_end`.
+    pub(crate) fn lag_limit(&self, profile: MirrorProfile) -> i64 {
+        let flushed = self.stored.filter(|_| profile.reads_flushes());
+        self.explained_lag(self.seen_end.into(), flushed.map(Offset::from))
     }
 
     /// Counts the records that the task still has to copy. After a restart these include records
     /// that the target already has.
     pub(crate) fn backlog(&self) -> u8 {
-        let unacknowledged = self.in_flight & !self.acknowledged;
-        let copied = self.in_target & below(self.position) & !unacknowledged;
-        (self.records & !copied).count_ones() as u8
+        self.backlog_in(0..self.end.into()) as u8
     }
 
     /// Whether all records are in the target and acknowledged.
     pub(crate) fn is_done(&self) -> bool {
-        self.position >= self.end && self.in_flight == 0 && self.missing_below(self.end) == 0
+        self.position >= self.end && self.in_flight == 0 && self.backlog() == 0
     }
 
     pub(super) fn task(&self) -> SourceTask {

@@ -2,7 +2,7 @@
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
-use isrlab_sim::properties::timestamps::create_time_within_limits;
+use isrlab_sim::properties::timestamps::{batch_times, create_time_within_limits};
 use isrlab_sim::protocol::TimeMs;
 use itertools::Itertools;
 use stateright::Model;
@@ -29,7 +29,7 @@ fn time(time: TimeMs) -> String {
 
 fn entry(entry: &Entry) -> String {
     let header = entry.header.map_or(String::new(), |header| {
-        format!(", wrapper {}", time(header))
+        format!(", batch time {}", time(header))
     });
     format!(
         "time {} (sent {}, the clock read {}, epoch {}, {} of {}{header})",
@@ -157,7 +157,7 @@ impl Describe for Timestamps {
             ))
         };
         let sentence = match self.property_info()[property].name {
-            "monotone" | "monotone-on-election" => records
+            "log-append-time-holds" | "monotone-on-election" => records
                 .windows(2)
                 .rfind(|pair| pair[1].stored < pair[0].stored)
                 .map(|pair| {
@@ -178,17 +178,23 @@ impl Describe for Timestamps {
                         entry.clock
                     )
                 }),
-            "batch-time" => records[first].header.map(|header| {
+            "batch-time" => records.get(first).map(|entry| {
+                let sent = records[first..].iter().map(|it| it.sent);
+                let (largest, header) = batch_times(&self.policy(), sent, entry.clock);
+                let (actual, expected) = match entry.header {
+                    Some(actual) if actual != header => (actual, header),
+                    _ => (entry.batch_max, largest),
+                };
                 format!(
                     "The batch has the time {}, but should have {}.",
-                    time(header),
-                    time(properties::expected_header(self, records, first))
+                    time(actual),
+                    time(expected)
                 )
             }),
+            "valid-is-accepted" => Some("Every time in the rejected batch is valid.".to_owned()),
             _ => Some(format!(
-                "The log keeps {} of the batch's {} records.",
-                records.len() - first,
-                records[first].batch_size
+                "The log keeps {} of the batch's records.",
+                records.len() - first
             )),
         };
         sentence.into_iter().collect()

@@ -1,12 +1,13 @@
-//! Model of how leaders validate and assign record timestamps (KIP-32, KAFKA-3026), using the protocol's [`validate`].
+//! Model of how leaders validate and assign record timestamps (KIP-32, KAFKA-3026), using the protocol's [`append`].
 //!
 //! It has one partition on two brokers, whose clocks advance independently. Producers send batches of one or two
 //! records, compressed or not, with any timestamps. Leadership can move to the other broker, which has all records.
 //! Each stored record keeps its original timestamp and the leader's clock, so that the properties can compare them.
 //!
-//! [`validate`]: isrlab_sim::protocol::timestamp::validate
+//! [`append`]: isrlab_sim::protocol::timestamp::append
 
 use isrlab_checker::Verdict;
+use isrlab_sim::properties::Property;
 
 use crate::check::{Check, Models, Results, StateSpace};
 use crate::lag_summary::{cells, holds_when, set_summary, violated_when};
@@ -27,9 +28,10 @@ pub(crate) static CHECK: Check = Check {
         Parameter::names(
             "profile",
             || TimestampProfile::ALL.map(|profile| profile.name).to_vec(),
-            "Check only this profile; repeatable. proposed-3026 is the ticket, kafka-* are releases, \
-             and broken-* is deliberately wrong [default: proposed-3026, kafka-0.10, kafka-4.0]",
-        ).covering(TimestampProfile::covering),
+            "Check only this profile; repeatable. proposed-3026 is the ticket, and kafka-* are \
+             releases [default: proposed-3026, kafka-0.10, kafka-4.0]",
+        )
+        .covering(TimestampProfile::covering),
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
@@ -71,16 +73,14 @@ fn summarize(results: &mut Results) {
         let when = violated_when(results, cells(results, property))?;
         Some(format!("{text} {when}."))
     };
-    let limits = "create-time-within-limits";
+    let limits = Property::CreateTimeWithinLimits.name();
+    let monotone = Property::LogAppendTimeMonotonic.name();
     let falls = cells(results, "monotone-on-election")
         .iter()
         .any(|cell| cell.verdict == Verdict::Violated);
     let summary = [
-        holds(
-            "monotone",
-            "LogAppendTime is monotone within a leader epoch",
-        ),
-        violated("monotone", "LogAppendTime can fall"),
+        holds(monotone, "LogAppendTime is monotone within a leader epoch"),
+        violated(monotone, "LogAppendTime can fall"),
         falls.then(|| "LogAppendTime can fall when the leader changes.".to_owned()),
         holds(limits, "The limits on CreateTime hold"),
         violated(limits, "The limits can fail"),

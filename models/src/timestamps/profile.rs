@@ -11,8 +11,6 @@ pub(crate) struct TimestampProfile {
     pub name: &'static str,
     pub(super) origin: &'static str,
     pub(super) rules: TimestampRules,
-    /// A deliberate defect: the broker appends the valid records of a rejected batch.
-    pub(super) keeps_good_records: bool,
 }
 
 const fn release(name: &'static str, rules: TimestampRules) -> TimestampProfile {
@@ -20,13 +18,12 @@ const fn release(name: &'static str, rules: TimestampRules) -> TimestampProfile 
         name,
         origin: "released",
         rules,
-        keeps_good_records: false,
     }
 }
 
 impl TimestampProfile {
     /// The other [`TimestampRules`] change nothing that the model stores.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 5] = [
         Self {
             origin: "proposal",
             ..release("proposed-3026", TimestampRules::Kafka3026)
@@ -35,17 +32,12 @@ impl TimestampProfile {
         release("kafka-0.11", TimestampRules::V0_11),
         release("kafka-3.6", TimestampRules::V3_6),
         release("kafka-4.0", TimestampRules::V4_0),
-        Self {
-            origin: "deliberately broken",
-            keeps_good_records: true,
-            ..release("broken-partial-batch", TimestampRules::V4_0)
-        },
     ];
 
     /// Returns the name of the one with the timestamp rules of a simulator's profile.
     pub(super) fn covering(profile: Profile) -> Option<&'static str> {
         let rules = profile.timestamp_rules?;
-        let covers = |it: &Self| !it.keeps_good_records && it.rules <= rules;
+        let covers = |it: &Self| it.rules <= rules;
         Some(Self::ALL.into_iter().rfind(covers)?.name)
     }
 }

@@ -1,5 +1,6 @@
 //! The state of the model.
 
+use isrlab_sim::properties::Checked;
 use isrlab_sim::protocol::TimeMs;
 
 pub(crate) const RECORDS_MAX: usize = 4;
@@ -21,7 +22,7 @@ pub(crate) struct Entry {
     pub batch_size: u8,
     /// Its index in that batch.
     pub batch_index: u8,
-    /// The time in the wrapper or header of its batch, if the batch was compressed.
+    /// The time in the wrapper or header of its batch, if that has one.
     pub header: Option<TimeMs>,
     /// The largest time of its batch, as it goes into the time index.
     pub batch_max: TimeMs,
@@ -43,8 +44,8 @@ pub(crate) struct TimestampState {
     pub log: [Entry; RECORDS_MAX],
     /// The last step rejected a batch.
     pub rejected: bool,
-    /// The last step appended records of a rejected batch.
-    pub kept_rejected_records: bool,
+    /// The results for the batch of the last step.
+    pub checked: Checked,
 }
 
 impl TimestampState {

@@ -19,7 +19,7 @@ const SMALL: [(&str, usize); 6] = [
     ("replication --log-size 2 --replicas 2 --crashes 1", 20),
     ("replication --replicas 2 --log-size 3 --records 3", 20),
     ("replication --log-size 2 --max-leader-epoch 1", 20),
-    ("timestamps --all", 6 * 4 * 6 - 4),
+    ("timestamps --all", 5 * 4 * 7),
 ];
 
 /// Checks with millions of states.
@@ -30,7 +30,7 @@ const LARGE: [(&str, usize); 5] = [
         "replication --log-size 1 --records 1 --max-leader-epoch 3 --profile kip-320-first-try --profile kip-320",
         8,
     ),
-    ("mirror-lag --all", 6 * (6 * 7 + 1)),
+    ("mirror-lag --all", 6 * (6 * 9 + 1)),
     ("share-lag --all", 6 * 8 * 9),
 ];
 

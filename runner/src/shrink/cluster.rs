@@ -234,3 +234,15 @@ mod tests {
         assert_eq!(mapped, "!(in_isr(2)) || min(leo(3), 2) > (2)");
     }
 }
+
+/// Removes offset resets of share groups. The time and the offset of each must go together.
+pub(crate) fn remove_resets(search: &mut Search<'_>) {
+    for index in 0..search.file().share_groups.len() {
+        let resets = search.file().share_groups[index].alter_at.len();
+        search.remove_ranges(resets, |file, range| {
+            let group = &mut file.share_groups[index];
+            group.alter_at.drain(range.clone());
+            group.alter_to.drain(range);
+        });
+    }
+}

@@ -37,13 +37,14 @@ const TEST_SEEDS: Range<u64> = 11..21;
 type Pass = fn(&mut Search<'_>);
 
 /// Passes that make runs cheaper come first.
-const PASSES: [Pass; 14] = [
+const PASSES: [Pass; 15] = [
     cluster::reduce_load,
     faults::pin,
     faults::remove,
     cluster::isolate_partition,
     faults::make_plain,
     keys::remove,
+    cluster::remove_resets,
     keys::reduce_counts,
     cluster::remove_brokers,
     faults::merge,

@@ -99,7 +99,7 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 11] = {
+const WITH_PREMISE: [Property; 17] = {
     use Property::*;
     [
         LeavesInTime,
@@ -109,6 +109,12 @@ const WITH_PREMISE: [Property; 11] = {
         LagNeverNegative,
         LagMonotone,
         LagReachesZero,
+        LagNeverOverstated,
+        CommitsAcknowledged,
+        ValidIsAccepted,
+        RejectedLeavesLog,
+        WholeBatch,
+        BatchTime,
         LagExact,
         StartOffsetNeverBack,
         NoRecordSkipped,

@@ -86,9 +86,9 @@ fn a_mirror_is_sampled_once_for_each_rule() {
     }
     let mut samples = Samples::default();
     summary(&Scenario::from_library("mirror-lag").unwrap(), &mut samples);
-    // At 1.05 s record 10 is produced just now or not yet; 0 to 7 are in the target.
+    // At 1.05 s record 10 is produced just now or not yet; 0 to 5 are acknowledged.
     let truth = samples.0[0].2;
-    assert!((2..=3).contains(&truth), "{truth}");
+    assert!((4..=5).contains(&truth), "{truth}");
     let expected = [
         ("jira", Some(5), Some(50)),
         ("jira-corrected", Some(4), Some(50)),

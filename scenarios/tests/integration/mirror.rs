@@ -66,7 +66,7 @@ proptest! {
         prop_assert_eq!(summary.records_appended, RECORDS + copies + mirrors.duplicated, "{}", text);
         prop_assert_eq!((mirrors.skipped, last.0), (0, 0), "{}", text);
         prop_assert_eq!(summary.history.forbidden().count(), 0, "{}", text);
-        // A retry can overtake other records, and the backlog then counts them late or never.
-        prop_assert!(last.1 == copies || in_flight > 1, "{} copied\n{}", last.1, text);
+        // A duplicate counts only if the task got its acknowledgement.
+        prop_assert!((copies..=copies + mirrors.duplicated).contains(&last.1), "{} copied\n{}", last.1, text);
     }
 }

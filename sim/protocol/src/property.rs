@@ -236,31 +236,43 @@ properties! {
     }
     Guarantee LagNeverUnderstated {
         name: "never-understated",
-        sentence: "the lag of a mirror or share group is never below its backlog",
+        sentence: "a new lag counts the whole backlog below its end offset",
         premise: "a lag is reported",
         applies: |it| it.has_mirror || it.has_share_group,
     }
+    Guarantee LagNeverOverstated {
+        name: "never-overstated",
+        sentence: "a mirror's lag exceeds the backlog only as far as old inputs explain",
+        premise: "a lag is reported",
+        applies: |it| it.has_mirror,
+    }
     Guarantee LagNeverNegative {
         name: "never-negative",
-        sentence: "the lag of a share group, or of a mirror under the rule jira-corrected, is at least 0",
+        sentence: "the lag is at least 0",
         premise: "a lag is reported",
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagMonotone {
         name: "monotone",
-        sentence: "without new records, the lag of a mirror or share group never rises",
-        premise: "two lags are reported without a new record",
+        sentence: "without new records, the lag never rises",
+        premise: "a lag is reported while no record arrives",
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagReachesZero {
         name: "reaches-zero",
-        sentence: "the lag of a mirror under the rule jira-corrected becomes 0 when nothing is left to copy",
+        sentence: "a mirror's lag becomes 0 when nothing is left to copy",
         premise: "nothing is left to copy",
+        applies: |it| it.has_mirror,
+    }
+    Guarantee CommitsAcknowledged {
+        name: "commits-acknowledged",
+        sentence: "a mirror never commits past an unacknowledged record",
+        premise: "a task has an offset to commit",
         applies: |it| it.has_mirror,
     }
     Guarantee LagExact {
         name: "exact",
-        sentence: "with no write in flight, the lag of a share group equals its backlog",
+        sentence: "with no write in flight, a share group's new lag equals its backlog",
         premise: "a lag is reported with no write in flight",
         applies: |it| it.has_share_group,
     }
@@ -284,8 +296,32 @@ properties! {
     }
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
-        sentence: "every stored CreateTime is within the limits of the leader's clock at its append",
+        sentence: "a stored CreateTime was within the limits of the leader's clock, or is −1 (from 0.11 on)",
         premise: "a CreateTime is stored",
+        applies: |it| it.has_timestamps,
+    }
+    Guarantee ValidIsAccepted {
+        name: "valid-is-accepted",
+        sentence: "a batch with valid timestamps is never rejected for them",
+        premise: "a batch has only valid timestamps",
+        applies: |it| it.has_timestamps,
+    }
+    Guarantee RejectedLeavesLog {
+        name: "rejected-leaves-log",
+        sentence: "a rejected batch leaves the log as it was",
+        premise: "a batch is rejected for its timestamps",
+        applies: |it| it.has_timestamps,
+    }
+    Guarantee WholeBatch {
+        name: "whole-batch-or-nothing",
+        sentence: "a batch is stored whole and in order, or not at all",
+        premise: "a batch's timestamps are accepted",
+        applies: |it| it.has_timestamps,
+    }
+    Guarantee BatchTime {
+        name: "batch-time",
+        sentence: "a batch has its largest time (−1 in KAFKA-3026's CreateTime wrapper)",
+        premise: "a batch's timestamps are accepted",
         applies: |it| it.has_timestamps,
     }
     Guarantee LogAppendTimeMonotonic {

@@ -425,6 +425,6 @@ impl Effects for NodeEffects<'_> {
         else {
             return Ok(None);
         };
-        timestamps.check(batch, base, broker, now, &mut monitor.stats, self.observer)
+        timestamps.check(batch, base, broker, now, monitor, self.observer)
     }
 }

@@ -8,6 +8,7 @@ use crate::cluster::state::AbstractState;
 use crate::engine::SimTime;
 pub use crate::history::change::*;
 use crate::history::{Evidence, HistoryChecker, RecordEvent};
+use crate::properties::lag::LagReport;
 use crate::protocol::node::Body;
 pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
 use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
@@ -316,7 +317,7 @@ pub struct LagSample<'a> {
     #[serde(skip)]
     pub truth_since_read: Option<(i64, i64)>,
     /// The records that the mirror has copied, or that the group's members have accepted or
-    /// rejected, since time 0. Deleted records are not processed.
+    /// rejected, since time 0. A repeated record counts again, and a deleted one does not count.
     pub processed: u64,
     /// The age of the end offset that the rule uses, in milliseconds.
     pub end_age_ms: Option<TimeMs>,
@@ -339,16 +340,16 @@ pub struct QuietRises {
     /// The largest rise, in records.
     pub max: i64,
     /// The last reported lag and its end offset.
-    pub(crate) last: Option<(i64, Offset)>,
+    pub(crate) last: Option<LagReport>,
 }
 
 impl QuietRises {
-    /// Adds a lag that was computed from the end offset `end`.
-    pub(crate) fn add(&mut self, lag: i64, end: Offset) {
-        if let Some((before, _)) = self.last.replace((lag, end)).filter(|it| it.1 == end) {
-            self.count += u64::from(lag > before);
-            self.max = self.max.max(lag - before);
-        }
+    /// Adds the next report. Returns its rise, as in [`LagReport::rise_since`].
+    pub(crate) fn add(&mut self, report: LagReport) -> Option<i64> {
+        let rise = report.rise_since(self.last.replace(report)?)?;
+        self.count += u64::from(rise > 0);
+        self.max = self.max.max(rise);
+        Some(rise)
     }
 
     pub(crate) fn plus(mut self, other: Self) -> Self {

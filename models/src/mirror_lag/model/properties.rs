@@ -1,56 +1,54 @@
 //! The properties of a reported lag.
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
+use isrlab_sim::properties::Property;
+use isrlab_sim::properties::lag::{LagReport, MirrorProgress};
 
 use super::MirrorLag;
-use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
+use crate::lag_summary::{MONOTONE, RISE_IS_REAL, guarantee};
 use crate::mirror_lag::state::MirrorState;
 
-const REPORTS_LAG: &str = "the profile reports a number";
-const REPORTS_LAG_OF_THIS_TOPIC: &str =
-    "the profile reports a number, from an end offset of the topic that is there";
-
-const PROPERTIES: [PropertyDef<MirrorLag>; 7] = [
+const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
-        info: PropertyInfo {
-            statement: "once the source's last LEO has been read, the lag never rises",
-            ..MONOTONE
-        },
+        info: MONOTONE,
         premise: |_, state| state.quiet_lag.is_some(),
         holds: |_, state| !state.rose,
     },
     PropertyDef {
-        info: PropertyInfo {
-            statement: "once the last LEO has been read, the lag rises only if the backlog rose",
-            ..RISE_IS_REAL
-        },
+        info: RISE_IS_REAL,
         premise: |_, state| state.quiet_lag.is_some(),
         holds: |_, state| !state.rose_alone,
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "reaches-zero",
-            "the lag becomes 0 when nothing is left to copy",
-            "nothing is left to copy, and two responses have arrived since",
-        ),
+        info: guarantee(Property::LagReachesZero),
         premise: is_settled,
         holds: |model, state| !is_settled(model, state) || state.reported() == Some(0),
     },
     PropertyDef {
-        info: PropertyInfo::guarantee("never-negative", "the lag is at least 0", REPORTS_LAG),
-        premise: |_, state| state.reported().is_some(),
+        info: guarantee(Property::LagNeverNegative),
+        premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| state.reported().is_none_or(|lag| lag >= 0),
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "never-understated",
-            "the lag counts each missing record below its LEO",
-            REPORTS_LAG_OF_THIS_TOPIC,
-        ),
+        info: guarantee(Property::LagNeverUnderstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
-            lag_of_this_topic(state)
-                .is_none_or(|lag| lag.max(0) >= state.missing_below(state.seen_end))
+            let end = state.seen_end.into();
+            lag_of_this_topic(state).is_none_or(|lag| !state.is_understated(LagReport { lag, end }))
+        },
+    },
+    PropertyDef {
+        info: guarantee(Property::LagNeverOverstated),
+        premise: |_, state| lag_of_this_topic(state).is_some(),
+        holds: |_, state| !state.overstated,
+    },
+    PropertyDef {
+        info: guarantee(Property::CommitsAcknowledged),
+        premise: |_, state| state.committable.is_some(),
+        holds: |_, state| {
+            state
+                .committable
+                .is_none_or(|it| state.may_commit(it.into()))
         },
     },
     PropertyDef {
@@ -77,7 +75,7 @@ const FRESH: PropertyDef<MirrorLag> = PropertyDef {
     info: PropertyInfo::guarantee(
         "fresh",
         "the LEO behind a lag is at most 3 ticks old",
-        REPORTS_LAG_OF_THIS_TOPIC,
+        Property::LagNeverUnderstated.premise(),
     ),
     premise: |_, state| lag_of_this_topic(state).is_some(),
     holds: |_, state| lag_of_this_topic(state).is_none() || state.leo_age <= 3,

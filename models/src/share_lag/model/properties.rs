@@ -1,11 +1,12 @@
 //! The properties of the reported lag and of the share partition.
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::share::RecordState;
 
 use super::ShareLag;
 use crate::bit_set::below;
-use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
+use crate::lag_summary::{MONOTONE, RISE_IS_REAL, guarantee};
 use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 
@@ -21,31 +22,19 @@ pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
         holds: |_, state| !state.rose_alone,
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "exact",
-            "with no write in flight, a new reading equals the backlog",
-            "no write is in flight, and the first reading is still current",
-        ),
+        info: guarantee(Property::LagExact),
         premise: is_current,
         holds: |model, state| {
             !is_current(model, state) || model.lag_if_reported(state) == Some(state.backlog())
         },
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "never-negative",
-            "the lag is at least 0",
-            "the group coordinator can report a lag",
-        ),
+        info: guarantee(Property::LagNeverNegative),
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| model.lag_if_reported(state).is_none_or(|lag| lag >= 0),
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "never-understated",
-            "the lag is never below the backlog",
-            "the group coordinator can report a lag",
-        ),
+        info: guarantee(Property::LagNeverUnderstated),
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| {
             model
@@ -65,11 +54,7 @@ pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
         },
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "no-record-lost",
-            "the leader skips no unfinished record",
-            "the start offset or the end offset is above 0, and the leader has the current state",
-        ),
+        info: guarantee(Property::NoRecordSkipped),
         premise: |_, state| state.leader_is_current() && state.end_offset > 0,
         holds: |_, state| !state.leader_is_current() || lost_records(state) == 0,
     },
@@ -83,11 +68,7 @@ pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
         holds: |_, state| !state.count_fell,
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "acquired-until-expiry",
-            "every acquired record has a running lock",
-            "a record is acquired",
-        ),
+        info: guarantee(Property::AcquiredUntilExpiry),
         premise: |_, state| acquired(state).next().is_some(),
         holds: |_, state| acquired(state).all(|record| record.locked),
     },

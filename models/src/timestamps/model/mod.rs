@@ -3,10 +3,12 @@
 pub(super) mod properties;
 
 use isrlab_checker::properties_of;
+use isrlab_sim::properties::Checked;
+use isrlab_sim::properties::timestamps::Append;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampLimits, TimestampPolicy,
-    TimestampRules, TimestampType, validate,
+    TimestampRules, TimestampType, append,
 };
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
@@ -137,51 +139,35 @@ impl Timestamps {
         } else {
             Compression::None
         };
-        let batch = SentBatch::new(codec, &records);
-        let clock = state.leader_clock();
+        let (policy, batch) = (&self.policy(), &SentBatch::new(codec, &records));
+        let (base_offset, clock) = (state.length.into(), state.leader_clock());
+        let mut added = Vec::new();
+        let stored = append(policy, batch, base_offset, clock, &mut added).ok();
         let mut next = TimestampState {
-            rejected: false,
-            kept_rejected_records: false,
+            rejected: stored.is_none(),
             ..*state
         };
-        let entry = |index: usize, record: &SentRecord| Entry {
-            sent: record.timestamp,
-            stored: record.timestamp,
-            clock,
-            epoch: state.epoch,
-            batch_size: records.len() as u8,
-            batch_index: index as u8,
-            header: None,
-            batch_max: record.timestamp,
-        };
-        match validate(&self.policy(), &batch, state.length.into(), clock) {
-            Ok(stored) => {
-                for (index, record) in records.iter().enumerate() {
-                    next.append(Entry {
-                        stored: stored.timestamp(record),
-                        header: stored
-                            .header
-                            .filter(|_| compressed)
-                            .map(|header| header.max_timestamp),
-                        batch_max: stored.max_timestamp,
-                        ..entry(index, record)
-                    });
-                }
-            }
-            Err(error) => {
-                let is_valid =
-                    |index: usize| error.records.iter().all(|record| record.index != index);
-                if self.profile.keeps_good_records {
-                    let valid = records
-                        .iter()
-                        .enumerate()
-                        .filter(|(index, _)| is_valid(*index));
-                    valid.for_each(|(index, record)| next.append(entry(index, record)));
-                }
-                next.rejected = true;
-                next.kept_rejected_records = next.length != state.length;
-            }
+        for record in &added {
+            next.append(Entry {
+                sent: times[record.index],
+                stored: record.timestamp,
+                clock,
+                epoch: state.epoch,
+                batch_size: times.len() as u8,
+                batch_index: record.index as u8,
+                header: stored.and_then(|it| it.header).map(|it| it.max_timestamp),
+                batch_max: stored.map_or(record.timestamp, |it| it.max_timestamp),
+            });
         }
+        let append = Append {
+            policy,
+            batch,
+            base_offset,
+            clock,
+            stored: stored.as_ref(),
+            added: &added,
+        };
+        next.checked = append.check();
         next
     }
 }
@@ -233,7 +219,7 @@ impl Model for Timestamps {
     ) -> Option<TimestampState> {
         let mut next = TimestampState {
             rejected: false,
-            kept_rejected_records: false,
+            checked: Checked::default(),
             ..*state
         };
         match action {
@@ -250,13 +236,13 @@ impl Model for Timestamps {
                 first,
                 second: None,
                 compressed,
-            } => next = self.produce(state, &[first], compressed),
+            } => next = self.produce(&next, &[first], compressed),
             TimestampAction::Produce {
                 first,
                 second: Some(second),
                 compressed,
             } => {
-                next = self.produce(state, &[first, second], compressed);
+                next = self.produce(&next, &[first, second], compressed);
             }
         }
         Some(next)

@@ -1,57 +1,41 @@
 //! The properties of stored timestamps.
 //!
-//! A *wrapper* is the outer message that holds a compressed batch in message format 1. Format 2 has
-//! a batch header instead. A *probe* is a property that does not affect the exit code.
+//! A *probe* is a property that does not affect the exit code.
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
-use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
+use isrlab_sim::properties::timestamps::log_append_time_is_monotonic;
+use isrlab_sim::properties::{Checked, Property};
 use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
+use isrlab_sim::protocol::timestamp::TimeIndex;
 
 use super::Timestamps;
+use crate::lag_summary::guarantee;
 use crate::timestamps::state::{Entry, TimestampState};
 
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
+/// Defines a guarantee that is checked at each append, as in runs.
+macro_rules! of_append {
+    ($property:ident) => {
+        PropertyDef {
+            info: guarantee(Property::$property),
+            premise: |_, state| {
+                let Checked { held, violated } = state.checked;
+                held.contains(Property::$property) || violated.contains(Property::$property)
+            },
+            holds: |_, state| !state.checked.violated.contains(Property::$property),
+        }
+    };
+}
+
 const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
-    PropertyDef {
-        info: PropertyInfo::guarantee(
-            "create-time-within-limits",
-            "a stored time was within the limits, or is −1 (from 0.11 on)",
-            "a record is stored whose time is not the leader's clock itself",
-        ),
-        premise: |_, state| {
-            state
-                .records()
-                .iter()
-                .any(|entry| entry.stored != entry.clock)
-        },
-        holds: |model, state| {
-            let policy = &model.policy();
-            state
-                .records()
-                .iter()
-                .all(|entry| create_time_within_limits(policy, entry.stored, entry.clock))
-        },
-    },
-    PropertyDef {
-        info: PropertyInfo::guarantee(
-            "rejected-leaves-log",
-            "a rejected batch leaves the log as it was",
-            "a batch was rejected while the log held a record",
-        ),
-        premise: |_, state| state.rejected && state.length > 0,
-        holds: |_, state| !state.kept_rejected_records,
-    },
+    of_append!(CreateTimeWithinLimits),
+    of_append!(RejectedLeavesLog),
 ];
 
 const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "monotone",
-            "within a leader epoch LogAppendTime never falls",
-            "two records of one epoch are stored",
-        ),
+        info: guarantee(Property::LogAppendTimeMonotonic),
         premise: |_, state| neighbours(state, u8::eq).next().is_some(),
         holds: |_, state| neighbours(state, u8::eq).all(is_monotonic),
     },
@@ -66,33 +50,11 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     },
 ];
 
-const WHOLE_BATCH: PropertyDef<Timestamps> = PropertyDef {
-    info: PropertyInfo::guarantee(
-        "whole-batch-or-nothing",
-        "a batch is stored whole and in order, or not at all",
-        "a record of a batch of two is stored",
-    ),
-    premise: |_, state| state.records().iter().any(|entry| entry.batch_size == 2),
-    holds: |_, state| are_whole_batches(state.records()),
-};
-
-const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
-    info: PropertyInfo::guarantee(
-        "batch-time",
-        "a compressed batch has its largest time (−1 for the ticket's CreateTime)",
-        "a compressed batch is stored",
-    ),
-    premise: |_, state| state.records().iter().any(|entry| entry.header.is_some()),
-    holds: |model, state| {
-        let records = state.records();
-        let is_right = |(offset, entry): (usize, &Entry)| {
-            entry
-                .header
-                .is_none_or(|time| time == expected_header(model, records, offset))
-        };
-        records.iter().enumerate().all(is_right)
-    },
-};
+const BATCHES: [PropertyDef<Timestamps>; 3] = [
+    of_append!(ValidIsAccepted),
+    of_append!(WholeBatch),
+    of_append!(BatchTime),
+];
 
 const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
@@ -122,13 +84,7 @@ pub(crate) fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
     } else {
         LOG_APPEND_TIME
     };
-    let wrapper = (!model.profile.keeps_good_records).then_some(WRAPPER);
-    of_type
-        .into_iter()
-        .chain([WHOLE_BATCH])
-        .chain(wrapper)
-        .chain(LOOKUPS)
-        .collect()
+    of_type.into_iter().chain(BATCHES).chain(LOOKUPS).collect()
 }
 
 /// Returns the pairs of neighbouring records whose epochs have this relation.
@@ -144,42 +100,6 @@ fn neighbours(
 
 fn is_monotonic(pair: &[Entry]) -> bool {
     log_append_time_is_monotonic(pair[0].stored, pair[1].stored)
-}
-
-/// Whether the log consists of complete batches, each with its records in order.
-fn are_whole_batches(records: &[Entry]) -> bool {
-    let mut rest = records;
-    while let Some(first) = rest.first() {
-        let size = usize::from(first.batch_size);
-        let Some(batch) = rest.get(..size) else {
-            return false;
-        };
-        let in_order = batch
-            .iter()
-            .enumerate()
-            .all(|(index, entry)| usize::from(entry.batch_index) == index);
-        if !in_order {
-            return false;
-        }
-        rest = &rest[size..];
-    }
-    true
-}
-
-/// Returns the timestamp that belongs in the wrapper or header of the batch that contains `offset`.
-pub(crate) fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> TimeMs {
-    let entry = &records[offset];
-    if !model.is_create_time() {
-        return entry.clock;
-    }
-    if model.profile.rules == TimestampRules::Kafka3026 {
-        return NO_TIMESTAMP;
-    }
-    let first = offset - usize::from(entry.batch_index);
-    let batch = &records[first..first + usize::from(entry.batch_size)];
-    batch
-        .iter()
-        .fold(NO_TIMESTAMP, |max, entry| max.max(entry.sent))
 }
 
 fn is_out_of_order(state: &TimestampState) -> bool {

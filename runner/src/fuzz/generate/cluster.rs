@@ -344,6 +344,8 @@ pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     file.topics.push(topic("b", replicas));
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+    // With several requests on their way to a distant target, a later batch can overtake a retry.
+    let may_reorder = random.one_in(2);
     file.mirrors.push(Mirror {
         name: "m".into(),
         source: vec!["a".into()],
@@ -355,8 +357,9 @@ pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
         tasks_max: random.maybe(2, &[2, 3]),
         settings: Settings::default().with(
             "producer.override.max.in.flight.requests.per.connection",
-            random.maybe(4, &[5]),
+            may_reorder.then_some(5),
         ),
+        target_latency: may_reorder.then_some(Duration::from_millis(450)),
         ..Mirror::default()
     });
 }
@@ -368,6 +371,12 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         .share
         .is_some_and(|it| it.has_setting("share.acquire.mode"));
     let mode = random.maybe(2, &["record_limit"]).filter(|_| has_modes);
+    // The offsets are low, so that most logs have reached them.
+    let resets = (1..=random.pick(&[0, 0, 1, 3])).map(|number| {
+        let at = Duration::from_millis(number * 7_000 + random.magnitude(1, 4_000));
+        (at, random.pick(&[0, 1, 3]))
+    });
+    let (alter_at, alter_to) = resets.unzip();
     file.share_groups.push(ShareGroup {
         settings: Settings::default().with("share.acquire.mode", mode),
         name: "s".into(),
@@ -380,6 +389,8 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         release_every: random.pick(&[None, Some(2), Some(3)]),
         reject_every: random.maybe(4, &[5]),
         forget_every: random.maybe(8, &[20]),
+        alter_at,
+        alter_to,
         ..ShareGroup::default()
     });
 }

@@ -209,6 +209,7 @@ impl Generator {
         );
         cluster::draw_busy_partition(file, &mut stream("busy"));
         let random = &mut stream("extras");
+        let mut mirrors_timestamps = false;
         if self.draws_extras() {
             for needs in [FaultKind::needs_mirror, FaultKind::needs_share_group] {
                 if random.one_in(EXTRAS_ONE_IN) {
@@ -219,9 +220,11 @@ impl Generator {
             }
             if random.one_in(EXTRAS_ONE_IN) {
                 cluster::add_timestamps(file, &self.profile, random);
+                // Only a mirror puts the times of several clocks into one batch.
+                mirrors_timestamps = random.one_in(4);
             }
         }
-        if kinds.iter().any(|kind| kind.needs_mirror()) {
+        if mirrors_timestamps || kinds.iter().any(|kind| kind.needs_mirror()) {
             cluster::add_mirror(file, random);
         }
         if kinds.iter().any(|kind| kind.needs_share_group()) {

@@ -5,6 +5,7 @@
 //!
 //! The *maximal ISR* is the committed ISR plus any follower that the leader has proposed to add.
 
+pub mod lag;
 pub mod partition;
 pub mod timestamps;
 

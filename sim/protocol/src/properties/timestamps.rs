@@ -1,7 +1,101 @@
 //! The properties of stored timestamps.
 
-use crate::TimeMs;
-use crate::timestamp::{NO_TIMESTAMP, TimestampPolicy};
+use crate::property::{Checked, Property};
+use crate::timestamp::{
+    NO_TIMESTAMP, SentBatch, StoredBatch, StoredRecord, TimestampPolicy, TimestampRules,
+    TimestampType,
+};
+use crate::{Offset, TimeMs};
+
+/// The arguments and the effects of one call of [`append`](crate::timestamp::append()).
+#[derive(Clone, Copy, Debug)]
+pub struct Append<'a> {
+    /// The topic's settings.
+    pub policy: &'a TimestampPolicy,
+    /// The batch of a correct producer; see [`SentBatch::new`].
+    pub batch: &'a SentBatch<'a>,
+    /// The log end offset before the call.
+    pub base_offset: Offset,
+    /// The leader's clock, in milliseconds.
+    pub clock: TimeMs,
+    /// `None` if the batch was rejected.
+    pub stored: Option<&'a StoredBatch>,
+    /// The records that the log has gained.
+    pub added: &'a [StoredRecord],
+}
+
+impl Append<'_> {
+    /// Checks each property whose premise is true.
+    pub fn check(&self) -> Checked {
+        let mut checked = Checked::default();
+        if self.is_valid() {
+            checked.record(Property::ValidIsAccepted, self.stored.is_some());
+        }
+        if let Some(stored) = self.stored {
+            checked.record(Property::WholeBatch, self.is_whole());
+            checked.record(Property::BatchTime, self.has_right_time(stored));
+        } else {
+            checked.record(Property::RejectedLeavesLog, self.added.is_empty());
+        }
+        if self.is_create_time() && !self.added.is_empty() {
+            let holds = self
+                .added
+                .iter()
+                .all(|it| self.is_within_limits(it.timestamp));
+            checked.record(Property::CreateTimeWithinLimits, holds);
+        }
+        checked
+    }
+
+    fn is_create_time(&self) -> bool {
+        self.policy.timestamp_type == TimestampType::CreateTime
+    }
+
+    fn is_within_limits(&self, timestamp: TimeMs) -> bool {
+        create_time_within_limits(self.policy, timestamp, self.clock)
+    }
+
+    fn sent_times(&self) -> impl Iterator<Item = TimeMs> {
+        self.batch.records.iter().map(|it| it.timestamp)
+    }
+
+    /// A time below −1 is never valid: Kafka cannot write it when it rebuilds a batch.
+    fn is_valid(&self) -> bool {
+        self.sent_times().all(|time| {
+            time >= NO_TIMESTAMP && (!self.is_create_time() || self.is_within_limits(time))
+        })
+    }
+
+    fn is_whole(&self) -> bool {
+        let expected = (self.base_offset..).zip(0..self.batch.records.len());
+        self.added
+            .iter()
+            .map(|it| (it.offset, it.index))
+            .eq(expected)
+    }
+
+    fn has_right_time(&self, stored: &StoredBatch) -> bool {
+        let (largest, header) = batch_times(self.policy, self.sent_times(), self.clock);
+        stored.max_timestamp == largest && stored.header.is_none_or(|it| it.max_timestamp == header)
+    }
+}
+
+/// Returns the times that belong in the time index and in the header or wrapper, for a batch that
+/// was sent with the times `sent` and appended at `now`.
+///
+/// Both are its largest time (KIP-32), but KAFKA-3026 writes −1 into a wrapper with CreateTime.
+pub fn batch_times(
+    policy: &TimestampPolicy,
+    sent: impl Iterator<Item = TimeMs>,
+    now: TimeMs,
+) -> (TimeMs, TimeMs) {
+    let largest = sent.fold(NO_TIMESTAMP, TimeMs::max);
+    match (policy.timestamp_type, policy.rules) {
+        (TimestampType::LogAppendTime, _) => (now, now),
+        (TimestampType::CreateTime, TimestampRules::Kafka3026) => (largest, NO_TIMESTAMP),
+        (TimestampType::CreateTime, _) => (largest, largest),
+    }
+}
 
 /// Whether a stored CreateTime is at most `before_max` ms before and `after_max` ms after `now`,
 /// the broker's clock at the append.
@@ -24,7 +118,38 @@ pub fn log_append_time_is_monotonic(previous: TimeMs, timestamp: TimeMs) -> bool
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::timestamp::{TimestampLimits, TimestampRules};
+    use crate::timestamp::{Compression, SentRecord, TimestampLimits, append};
+
+    #[test]
+    fn each_wrong_append_violates_its_property() {
+        use Property::*;
+        let (policy, clock) = (&TimestampPolicy::new(TimestampRules::V4_0), TimeMs(8));
+        let records = [SentRecord::at(0, TimeMs(9)), SentRecord::at(1, TimeMs(7))];
+        let (batch, mut log) = (&SentBatch::new(Compression::None, &records), Vec::new());
+        let right = append(policy, batch, 5, clock, &mut log).unwrap();
+        let violated = |stored: Option<&StoredBatch>, added: &[StoredRecord]| {
+            let append = Append {
+                policy,
+                batch,
+                base_offset: 5,
+                clock,
+                stored,
+                added,
+            };
+            Vec::from_iter(append.check().violated.iter())
+        };
+        assert_eq!(violated(Some(&right), &log), []);
+        assert_eq!(violated(Some(&right), &log[..1]), [WholeBatch]);
+        assert_eq!(violated(Some(&right), &[log[1], log[0]]), [WholeBatch]);
+        assert_eq!(violated(None, &[]), [ValidIsAccepted]);
+        assert_eq!(violated(None, &log), [ValidIsAccepted, RejectedLeavesLog]);
+        let mut wrong = [right; 2];
+        wrong[0].max_timestamp = TimeMs(7);
+        wrong[1].header.as_mut().unwrap().max_timestamp = TimeMs(7);
+        for stored in &wrong {
+            assert_eq!(violated(Some(stored), &log), [BatchTime]);
+        }
+    }
 
     #[test]
     fn limits_are_exact() {

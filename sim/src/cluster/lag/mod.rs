@@ -18,6 +18,7 @@ use super::network::Network;
 use super::spec::{ClusterSpec, FaultSpec};
 use super::summary::LagSummary;
 use crate::engine::{Scheduler, SimDuration, SimTime};
+use crate::history::Evaluation;
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::records::Records;
@@ -28,6 +29,15 @@ const RETRY_BACKOFF: SimDuration = SimDuration::from_millis(100);
 /// Whether `offset` is the last of a block of `every` offsets. Always false if `every` is `None`.
 fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
     every.is_some_and(|every| offset % Offset::from(every) == Offset::from(every) - 1)
+}
+
+/// Returns the result of a check whose premise is true. `excuse` says why the statement is not
+/// promised in this situation, if it is not.
+fn evaluation(holds: bool, excuse: Option<&'static str>) -> Evaluation {
+    match excuse {
+        Some(reason) if !holds => Evaluation::NotPromised(reason),
+        _ => holds.into(),
+    }
 }
 
 /// Records which partitions have records but no mirror, although another partition of their topic has one.

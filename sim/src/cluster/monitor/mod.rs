@@ -103,8 +103,6 @@ pub(super) struct Monitor {
     pub ids: Vec<i32>,
     /// The number of producers.
     producers: usize,
-    /// By stream of a mirror: the number of the record after its latest committed batch.
-    pub committed: std::collections::BTreeMap<Stream, u64>,
     partitions: Vec<PartitionRecord>,
     retries: Retries,
     backlog: catch_up::BacklogReadings,
@@ -174,7 +172,6 @@ impl Monitor {
             faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
-            committed: spec.copies().map(|(_, stream)| (stream, 0)).collect(),
             partitions,
             retries: Retries::new(spec),
             is_serving: vec![true; brokers.len()],
@@ -308,7 +305,7 @@ impl Monitor {
             Event::Held(_, properties) => {
                 return !properties.is_subset_of(self.reported.ever_held());
             }
-            Event::BatchCommitted(_) => return !self.committed.is_empty(),
+            Event::BatchCommitted(_) => {}
             _ => return true,
         }
         false
@@ -335,12 +332,6 @@ impl Monitor {
             broker: broker_id,
         };
         match *event {
-            Event::BatchCommitted(batch) => {
-                let batch = records_of(batch);
-                if let Some(end) = self.committed.get_mut(&batch.stream) {
-                    *end = batch.numbers().end;
-                }
-            }
             Event::Appended {
                 replica,
                 records,
@@ -662,6 +653,7 @@ impl Monitor {
             }
             Event::IsrChecked(_)
             | Event::LagTimedOut(..)
+            | Event::BatchCommitted(_)
             | Event::FetchServed
             | Event::FetchWaits => {}
         }

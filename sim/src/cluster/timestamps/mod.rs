@@ -15,12 +15,12 @@ use crate::cluster::summary::{RunSummary, TimestampStats};
 use crate::engine::{SimDuration, SimTime};
 use crate::history::Stream;
 use crate::properties::Property;
-use crate::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
+use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
 use crate::protocol::timestamp::{
-    Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, TimestampPolicy, TimestampType,
-    validate,
+    Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, StoredRecord, TimestampPolicy,
+    TimestampType, append,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
 
@@ -88,6 +88,8 @@ pub(crate) struct Timestamps {
     sent: Vec<SentRecord>,
     /// The true time at which each of them was created.
     created: Vec<TimeMs>,
+    /// Those of them that the log has gained.
+    added: Vec<StoredRecord>,
     /// The current batch, if it passed validation.
     accepted: Option<Accepted>,
 }
@@ -127,6 +129,7 @@ impl Timestamps {
                     .collect(),
                 sent: Vec::new(),
                 created: Vec::new(),
+                added: Vec::new(),
                 accepted: None,
             })
         })
@@ -218,7 +221,7 @@ impl Timestamps {
         base: Offset,
         broker: BrokerId,
         now: SimTime,
-        summary: &mut RunSummary,
+        monitor: &mut Monitor,
         observer: &mut dyn Observer,
     ) -> Result<Option<LargestTimestamp>, ProduceError> {
         let (index, producer) = (request.partition.index(), request.producer);
@@ -230,14 +233,30 @@ impl Timestamps {
         self.write_records(request);
         let (_, compression) = self.producers[producer as usize];
         let batch = SentBatch::new(compression, &self.sent);
-        match validate(&policy, &batch, base, clock) {
+        self.added.clear();
+        let result = append(&policy, &batch, base, clock, &mut self.added);
+        let append = Append {
+            policy: &policy,
+            batch: &batch,
+            base_offset: base,
+            clock,
+            stored: result.as_ref().ok(),
+            added: &self.added,
+        };
+        let checked = append.check();
+        for (properties, holds) in [(checked.held, true), (checked.violated, false)] {
+            for property in properties.iter() {
+                monitor.record(request.partition, property, holds, now, observer);
+            }
+        }
+        match result {
             Ok(stored) => {
                 self.accepted = Some(Accepted {
                     stored,
                     policy,
                     clock,
                 });
-                let largest = self.sent.iter().map(|it| stored.timestamp(it)).max();
+                let largest = self.added.iter().map(|it| it.timestamp).max();
                 let correct = match policy.timestamp_type {
                     _ if largest == Some(NO_TIMESTAMP) => largest,
                     TimestampType::LogAppendTime => Some(clock_ms(now)),
@@ -254,7 +273,9 @@ impl Timestamps {
                     records_rejected,
                     ..TimestampStats::of_sent(&self.sent, clock)
                 };
-                summary.add_timestamps(topic, Some(request.producer), &stats);
+                monitor
+                    .stats
+                    .add_timestamps(topic, Some(request.producer), &stats);
                 self.report(
                     request,
                     &policy,
@@ -278,15 +299,29 @@ impl Timestamps {
         monitor: &mut Monitor,
         observer: &mut dyn Observer,
     ) {
+        let index = request.partition.index();
+        let mut record =
+            |it, holds: bool| monitor.record(request.partition, it, holds, now, observer);
         let Some(Accepted {
             stored,
             policy,
             clock,
         }) = &self.accepted.take()
         else {
+            if self.policies[self.partitions[index].topic].is_some() {
+                record(Property::RejectedLeavesLog, false);
+            }
             return;
         };
-        let index = request.partition.index();
+        // The broker's own log has only offsets, which must agree with the added records.
+        record(
+            Property::WholeBatch,
+            leader.log().log_end_offset == stored.end_offset,
+        );
+        let timestamps = self.added.iter().map(|it| Timestamp {
+            value: it.timestamp,
+            created: self.created[it.index],
+        });
         // A leader that was replaced writes to a log that nobody else has.
         let is_current = leader.leader_epoch() >= self.partitions[index].epoch;
         for mirror in self
@@ -294,15 +329,7 @@ impl Timestamps {
             .values_mut()
             .filter(|mirror| mirror.source == index && is_current)
         {
-            let base = stored.end_offset - Offset::from(request.records);
-            let records = self.sent.iter().zip(&self.created);
-            mirror.store(
-                base,
-                records.map(|(record, &created)| Timestamp {
-                    value: stored.timestamp(record),
-                    created,
-                }),
-            );
+            mirror.store(stored.base_offset, timestamps.clone());
         }
         let times = &mut self.partitions[index];
         let before = times.marks.back().copied().filter(|_| is_current);
@@ -315,40 +342,24 @@ impl Timestamps {
             records_overwritten: if is_log_append_time { records } else { 0 },
             ..TimestampStats::of_sent(&self.sent, *clock)
         };
-        for (record, &created_at) in self.sent.iter().zip(&self.created) {
-            let timestamp = stored.timestamp(record);
-            if stored.timestamp_type(record) != TimestampType::LogAppendTime {
-                let holds = create_time_within_limits(policy, timestamp, *clock);
-                monitor.record(
-                    request.partition,
-                    Property::CreateTimeWithinLimits,
-                    holds,
-                    now,
-                    observer,
-                );
-            }
-            stats.add_record(timestamp, created_at, running_max);
-            if timestamp != NO_TIMESTAMP {
-                running_max = running_max.max(timestamp);
+        for Timestamp { value, created } in timestamps {
+            stats.add_record(value, created, running_max);
+            if value != NO_TIMESTAMP {
+                running_max = running_max.max(value);
             }
         }
         if let (true, Some((last, epoch))) =
             (is_log_append_time, before.and_then(|mark| mark.appended))
         {
+            let holds = log_append_time_is_monotonic(last, stored.max_timestamp);
             if epoch == times.epoch {
-                let holds = log_append_time_is_monotonic(last, *clock);
-                monitor.record(
-                    request.partition,
-                    Property::LogAppendTimeMonotonic,
-                    holds,
-                    now,
-                    observer,
-                );
+                record(Property::LogAppendTimeMonotonic, holds);
+                stats.append_time_back_in_epoch = (!holds).into();
+            } else {
+                stats.append_time_back_across_epochs = (!holds).into();
             }
-            stats.append_time_back_in_epoch = (*clock < last && epoch == times.epoch).into();
-            stats.append_time_back_across_epochs = (*clock < last && epoch != times.epoch).into();
         }
-        let appended = is_log_append_time.then_some((*clock, times.epoch));
+        let appended = is_log_append_time.then_some((stored.max_timestamp, times.epoch));
         if is_current {
             times.push(
                 Mark {

@@ -1,27 +1,31 @@
-//! The true backlog of a mirror: the records that its source holds and its target lacks.
+//! The true backlog of a mirror, from the target's acknowledgements.
+
+use std::ops::Range;
 
 use crate::cluster::lag::is_every_nth;
 use crate::cluster::spec::MirrorSpec;
+use crate::properties::lag::MirrorProgress;
 use crate::protocol::Offset;
 
-/// Tracks which records of the source are in the target. All offsets are source offsets.
+/// Tracks which records of the source are copied. All offsets are source offsets.
 #[derive(Clone, Debug)]
 pub(super) struct Backlog {
     /// Every Nth offset is a gap: it holds no record.
     gap_every: Option<u32>,
-    /// The records below this offset are in the target, or were skipped.
-    copied_end: Offset,
-    /// The number of records that reached the target. Duplicates do not count.
-    pub copied: u64,
+    /// In ascending order. The ranges neither overlap nor touch, so normally there is one.
+    copied: Vec<Range<Offset>>,
 }
 
 impl Backlog {
     pub(crate) fn new(spec: &MirrorSpec) -> Self {
         Backlog {
             gap_every: spec.gap_every,
-            copied_end: 0,
-            copied: 0,
+            copied: Vec::new(),
         }
+    }
+
+    pub(crate) fn has_gaps(&self) -> bool {
+        self.gap_every.is_some()
     }
 
     /// Whether an offset holds no record.
@@ -33,30 +37,56 @@ impl Backlog {
         end - self.gap_every.map_or(0, |every| end / Offset::from(every))
     }
 
-    /// Counts the records from `start` up to `end`.
-    pub(crate) fn records(&self, start: Offset, end: Offset) -> Offset {
+    /// Removes records that the target has acknowledged, or that `auto.offset.reset` has skipped.
+    pub(crate) fn remove(&mut self, Range { start, end }: Range<Offset>) {
+        let start = start - Offset::from(self.is_gap(start - 1));
+        let first = self.copied.partition_point(|it| it.end < start);
+        let after = self.copied.partition_point(|it| it.start <= end);
+        if first == after {
+            self.copied.insert(first, start..end);
+        } else {
+            let end = end.max(self.copied[after - 1].end);
+            self.copied[first] = start.min(self.copied[first].start)..end;
+            self.copied.drain(first + 1..after);
+        }
+    }
+
+    /// Puts the records from `offset` on back, because the task restarts there, or the source has
+    /// replaced them.
+    pub(crate) fn restore_from(&mut self, offset: Offset) {
+        self.copied.retain_mut(|it| {
+            it.end = it.end.min(offset);
+            it.start < it.end
+        });
+    }
+}
+
+impl MirrorProgress for Backlog {
+    fn records(&self, Range { start, end }: Range<Offset>) -> i64 {
         self.records_below(end) - self.records_below(start.min(end))
     }
 
-    /// Counts the records from `start` up to `end` that are not in the target.
-    pub(crate) fn missing(&self, start: Offset, end: Offset) -> Offset {
-        let start = start.max(self.copied_end).min(end);
-        self.records(start, end)
+    fn copied(&self) -> impl Iterator<Item = Range<Offset>> {
+        self.copied.iter().cloned()
     }
+}
 
-    /// Marks the record at `offset` as copied. Earlier records that were not copied count as
-    /// skipped, and leave the backlog.
-    pub(crate) fn add(&mut self, offset: Offset) {
-        self.copied += u64::from(offset >= self.copied_end);
-        self.skip_to(offset + 1);
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    pub(crate) fn skip_to(&mut self, offset: Offset) {
-        self.copied_end = self.copied_end.max(offset);
-    }
-
-    /// Forgets the copies from `offset` on, because the source has replaced those records.
-    pub(crate) fn truncate(&mut self, offset: Offset) {
-        self.copied_end = self.copied_end.min(offset);
+    #[test]
+    fn acknowledgements_in_any_order_end_as_one_range() {
+        let mut backlog = Backlog {
+            gap_every: Some(3),
+            copied: Vec::new(),
+        };
+        let left = [6, 0, 3, 4, 1].map(|offset| {
+            backlog.remove(offset..offset + 1);
+            backlog.backlog_in(0..7)
+        });
+        assert_eq!((left, backlog.copied.len()), ([4, 3, 2, 1, 0], 1));
+        backlog.restore_from(2);
+        assert_eq!(backlog.backlog_in(0..7), 3);
     }
 }

@@ -209,7 +209,7 @@ impl MirrorTask {
             Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
             Step::Task(_, TaskStep::Poll) => self.poll(clients),
             Step::Task(_, TaskStep::Flush) => {
-                self.flush(now);
+                self.flush(clients);
                 self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
             }
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
@@ -218,7 +218,7 @@ impl MirrorTask {
                 self.timers.add(now + self.spec.sample_interval, step);
             }
             // The task computes `end-offsets`, so the request is dropped while the task is down.
-            Step::SampleArrives if self.state() != TaskState::Running => {}
+            Step::SampleArrives | Step::SampleReturns(_) if self.state() != TaskState::Running => {}
             // `KafkaConsumer.endOffsets` waits for all leaders.
             Step::SampleArrives => {
                 let ends = self.partitions.iter().map(|it| it.read_end(clients));
@@ -316,7 +316,7 @@ impl MirrorTask {
         for callback in clients.producer.take_callbacks() {
             if let Some(error) = callback.error {
                 // A failing task also flushes (`WorkerSourceTask.finalOffsetCommit`).
-                self.flush(now);
+                self.flush(clients);
                 let phase = match self.phase {
                     Phase::Stopping => Phase::Stopped,
                     _ => Phase::Failed(error),
@@ -339,8 +339,8 @@ impl MirrorTask {
         }
     }
 
-    fn flush(&mut self, now: SimTime) {
-        self.partitions.iter_mut().for_each(|it| it.flush(now));
+    fn flush(&mut self, clients: &mut MirrorClients<'_>) {
+        self.partitions.iter_mut().for_each(|it| it.flush(clients));
     }
 
     /// Stops the task until the fault ends. Returns whether that has an effect.
@@ -368,7 +368,7 @@ impl MirrorTask {
     }
 
     fn finish_stopping(&mut self, clients: &mut MirrorClients<'_>) {
-        self.flush(clients.now());
+        self.flush(clients);
         self.end_task(Phase::Stopped, clients);
     }
 

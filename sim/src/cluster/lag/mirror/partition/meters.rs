@@ -4,9 +4,8 @@ use super::MirrorPartition;
 use crate::cluster::lag::mirror::{MirrorClients, MirrorTask};
 use crate::cluster::observer::{LagParts, LagSample, QuietRises};
 use crate::engine::SimTime;
-use crate::history::Evaluation;
-use crate::properties::Property::*;
-use crate::protocol::mirror::{LagMeter, LagRule, MeterState, Reading};
+use crate::properties::lag::{LagReport, MirrorProgress};
+use crate::protocol::mirror::{LagMeter, LagRule, Reading};
 use crate::protocol::{Offset, TimeMs};
 
 /// One lag rule, and the inputs from which it computed its latest lag.
@@ -17,14 +16,16 @@ pub(super) struct Meter {
     /// topic is recreated.
     pub inputs: Option<Inputs>,
     pub rises: QuietRises,
+    /// The task has started, and cleared the rule's state, since the rule last reported a lag.
+    pub has_restarted: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Inputs {
     /// The source's true end offset when the rule read one.
     log_end: Offset,
-    /// The rule's last replicated offset (LRO) at that time, as a source offset.
-    lro: Option<Offset>,
+    /// The highest lag that the age of its inputs explained at that time.
+    explained: i64,
 }
 
 pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
@@ -45,70 +46,17 @@ impl MirrorPartition {
     ) {
         for index in 0..self.meters.len() {
             let meter = &mut self.meters[index];
-            let before = *meter.lag.state();
             if update(meter) {
-                let lag = meter.lag;
-                let lro = lag.state().lro.map(|lro| lro.offset);
-                meter.inputs = Some(Inputs { log_end, lro });
-                if let Some(reported) = lag.state().reported {
-                    meter.rises.add(reported, log_end);
-                }
-                self.check_lag(lag, before, log_end, clients);
+                let flushed = self
+                    .flushed_offset
+                    .filter(|_| meter.lag.rule() == LagRule::Flushed);
+                let explained = self.backlog.explained_lag(log_end, flushed);
+                meter.inputs = Some(Inputs { log_end, explained });
+                let lag = meter.lag.state().reported;
+                let rise = lag.and_then(|lag| meter.rises.add(LagReport { lag, end: log_end }));
+                self.check_lag(&self.meters[index], log_end, rise, clients);
+                self.meters[index].has_restarted &= lag.is_none();
             }
-        }
-    }
-
-    /// Checks the lag that a rule has just computed from the end offset `end`, against the guarantees
-    /// that it keeps in `isrlab check mirror-lag`. `before` is its previous state.
-    fn check_lag(
-        &self,
-        meter: LagMeter,
-        before: MeterState,
-        end: Offset,
-        clients: &mut MirrorClients<'_>,
-    ) {
-        let (rule, lag, now) = (meter.rule(), meter.state().reported, clients.now());
-        let monitor = &mut clients.cx.environment.monitor;
-        if self.has_gone_back {
-            let reason = "not promised for a mirror after replaced records or reordered callbacks";
-            let all = [
-                LagNeverUnderstated,
-                LagNeverNegative,
-                LagMonotone,
-                LagReachesZero,
-            ];
-            for it in all {
-                monitor.record(
-                    self.source,
-                    it,
-                    Evaluation::NotPromised(reason),
-                    now,
-                    clients.cx.observer,
-                );
-            }
-            return;
-        }
-        let mut judge =
-            |it, holds: bool| monitor.record(self.source, it, holds, now, clients.cx.observer);
-        let is_corrected = rule == LagRule::JiraCorrected;
-        if is_corrected && self.task.in_flight() == 0 && self.task.committable() == Some(end - 1) {
-            judge(LagReachesZero, lag == Some(0));
-        }
-        let Some(lag) = lag.filter(|_| rule != LagRule::LastPolled) else {
-            return;
-        };
-        judge(
-            LagNeverUnderstated,
-            lag.max(0) >= self.backlog.missing(0, end),
-        );
-        if is_corrected {
-            judge(LagNeverNegative, lag >= 0);
-        }
-        // A restart clears the state, so it may raise the lag.
-        if let (Some(previous), Some(leo)) = (before.reported, before.leo)
-            && leo.offset == end
-        {
-            judge(LagMonotone, lag <= previous);
         }
     }
 
@@ -160,8 +108,8 @@ impl MirrorPartition {
     /// Reads the true state for [`Self::sample`], and frees the timestamps of copied records.
     pub(crate) fn measure(&mut self, clients: &mut MirrorClients<'_>) {
         let (log, is_reachable) = clients.log_of(self.source);
-        self.log = log.start - self.base..(log.end - self.base).max(0);
-        self.add_committed(clients);
+        self.log = (log.start - self.base).max(0)..(log.end - self.base).max(0);
+        self.take_empty_poll(clients);
         if is_reachable {
             let end = reading(self.log.end, clients.now());
             self.on_sampled(end, LagRule::Flushed, clients);
@@ -190,20 +138,20 @@ impl MirrorPartition {
             actor: &task.spec.name,
             rule: rule.name(),
             reported: state.reported,
-            truth: self.backlog.missing(start, self.log.end),
-            truth_since_read: meter.inputs.map(|Inputs { log_end, lro }| {
-                let now = self.backlog.missing(start, log_end);
-                let first = lro.map_or(0, |lro| lro + 1).max(start);
-                (now, self.backlog.records(first, log_end).max(now))
+            truth: self.backlog.backlog_in(start..self.log.end),
+            truth_since_read: meter.inputs.map(|Inputs { log_end, explained }| {
+                let now = self.backlog.backlog_in(start..log_end);
+                let then = explained.min(self.backlog.records(start..log_end));
+                (now.min(then), now.max(then))
             }),
-            processed: self.backlog.copied,
+            processed: self.acknowledged,
             end_age_ms: state.leo.map(|leo| TimeMs::from(at) - leo.at),
             progress_age_ms: state.lro.map(|lro| TimeMs::from(at) - lro.at),
             rises: meter.rises,
             parts: LagParts::Mirror {
                 leo: state.leo.map(|leo| leo.offset),
                 lro: state.lro.map(|lro| lro.offset),
-                truth_at_read: end_at_read.map(|end| self.backlog.missing(start, end)),
+                truth_at_read: end_at_read.map(|end| self.backlog.backlog_in(start..end)),
                 task: (task.number, task.state()),
             },
         }

@@ -5,15 +5,19 @@
 //! The producer numbers its records from 0; see [`Stream`].
 
 mod meters;
+mod properties;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use self::meters::{Meter, reading};
+use self::properties::Conditions;
 use super::MirrorClients;
 use super::backlog::Backlog;
 use crate::cluster::spec::MirrorSpec;
 use crate::engine::SimTime;
 use crate::history::{RecordEvent, Span, Stream};
+use crate::properties::lag::MirrorProgress;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, SourceTask};
 use crate::protocol::node::PollResult;
@@ -33,16 +37,17 @@ pub(super) struct MirrorPartition {
     flushed_offset: Option<Offset>,
     /// The number of the next record that the task sends.
     next_record: u64,
-    /// Records with lower numbers are counted in `backlog`, or were dropped by a stop.
-    next_for_backlog: u64,
+    /// The source has replaced the records in flight that have these numbers.
+    replaced: BTreeSet<u64>,
+    /// The number of records that the target has acknowledged, with repeated ones.
+    acknowledged: u64,
     backlog: Backlog,
     /// The source offsets that the leader had at the last lag sample.
     log: Range<Offset>,
     meters: [Meter; LagRule::ALL.len()],
     /// The simulated offset that is offset 0 of the source.
     base: Offset,
-    /// The source has replaced records, or callbacks came out of order. No rule promises a correct lag then.
-    has_gone_back: bool,
+    conditions: Conditions,
     /// The task will never read again.
     has_ended: bool,
 }
@@ -57,16 +62,18 @@ impl MirrorPartition {
             record_bytes: spec.record_bytes,
             flushed_offset: None,
             next_record: 0,
-            next_for_backlog: 0,
+            replaced: BTreeSet::new(),
+            acknowledged: 0,
             backlog: Backlog::new(spec),
             log: 0..0,
             meters: LagRule::ALL.map(|rule| Meter {
                 lag: LagMeter::new(rule, spec.lro_time_to_live.map(TimeMs::from)),
                 inputs: None,
                 rises: Default::default(),
+                has_restarted: false,
             }),
             base: 0,
-            has_gone_back: false,
+            conditions: Conditions::default(),
             has_ended: false,
         }
     }
@@ -132,8 +139,10 @@ impl MirrorPartition {
         let to = to.max(0);
         if to < self.task.position() {
             self.truncate_backlog(to);
-        } else if self.task.in_flight() == 0 {
-            self.backlog.skip_to(to);
+        } else if to > self.task.position() {
+            self.backlog.remove(self.task.position()..to);
+            // Before its first record a task only chooses where to start.
+            self.conditions.has_skipped |= self.next_record > 0;
         }
         self.task.reset(to);
         clients.emit(RecordEvent::MirrorMoved {
@@ -173,7 +182,7 @@ impl MirrorPartition {
             let (end, bytes) = clients.cx.arena.records.equal_sizes(term, offsets.clone());
             let records = self
                 .backlog
-                .records(offsets.start - self.base, end - self.base);
+                .records(offsets.start - self.base..end - self.base);
             let (target, bytes) = (self.stream.partition, self.record_bytes.unwrap_or(bytes));
             clients
                 .producer
@@ -187,60 +196,57 @@ impl MirrorPartition {
         self.task.in_flight() - (self.next_record - record) as usize
     }
 
-    /// Records that the source has other records from `offset` on. Those in flight count as copied.
+    /// Records that the source has other records from `offset` on.
     fn truncate_backlog(&mut self, offset: Offset) {
-        self.add_to_target(self.next_record);
-        self.backlog.truncate(offset);
-        self.has_gone_back = true;
-    }
-
-    /// Records that the target has the records with numbers below `end`.
-    fn add_to_target(&mut self, end: u64) {
-        for record in self.next_for_backlog..end {
-            let offset = self.task.in_flight_offset(self.index_of(record));
-            self.backlog.add(offset);
+        let first = self.next_record - self.task.in_flight() as u64;
+        for (record, (at, is_acknowledged)) in (first..).zip(self.task.in_flight_records()) {
+            if at >= offset && !is_acknowledged {
+                self.replaced.insert(record);
+            }
         }
-        self.next_for_backlog = self.next_for_backlog.max(end);
-    }
-
-    /// Also counts the records that the target has committed and not yet acknowledged.
-    fn add_committed(&mut self, clients: &mut MirrorClients<'_>) {
-        self.take_empty_poll(clients);
-        self.add_to_target(clients.cx.environment.monitor.committed[&self.stream]);
+        self.backlog.restore_from(offset);
+        self.conditions.has_replaced = true;
     }
 
     /// Runs the producer's callbacks for the records with these numbers.
     pub(super) fn acknowledge(&mut self, records: Range<u64>, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
-        self.add_to_target(records.end);
+        self.acknowledged += records.end - records.start;
         let now = clients.now().into();
         for record in records {
             let index = self.index_of(record);
             let offset = self.task.in_flight_offset(index);
-            self.has_gone_back |= index > 0;
+            self.conditions.has_reordered |= index > 0;
+            if !self.replaced.remove(&record) {
+                self.backlog.remove(offset..offset + 1);
+            }
             self.task.acknowledged_at(index);
             for it in &mut self.meters {
                 it.lag.replicated(offset, now);
             }
         }
+        self.check_commit(clients);
     }
 
-    pub(super) fn flush(&mut self, now: SimTime) {
+    pub(super) fn flush(&mut self, clients: &mut MirrorClients<'_>) {
+        self.check_commit(clients);
         self.flushed_offset = self.task.committable();
         for meter in &mut self.meters {
-            meter.lag.flushed(self.flushed_offset, now.into());
+            meter.lag.flushed(self.flushed_offset, clients.now().into());
         }
     }
 
     /// Forgets the records in flight, which the producer has dropped.
     pub(super) fn stop(&mut self, is_final: bool, clients: &mut MirrorClients<'_>) {
-        self.add_committed(clients);
+        self.take_empty_poll(clients);
         // The response to a fetch in flight must not count as read.
         clients
             .consumer
             .seek(self.source, self.base + self.task.position());
         self.next_record = clients.producer.records_accepted(self.stream.partition);
-        self.next_for_backlog = self.next_record;
+        self.replaced.clear();
+        self.backlog
+            .restore_from(self.flushed_offset.map_or(0, |it| it + 1));
         self.has_ended = is_final;
         self.task = SourceTask::start(self.flushed_offset, 0);
     }
@@ -251,6 +257,7 @@ impl MirrorPartition {
                 .lag
                 .task_started(self.flushed_offset, clients.now().into());
             meter.inputs = None;
+            meter.has_restarted = meter.lag.rule() != LagRule::Flushed;
         }
         let offset = match self.flushed_offset {
             // No log has this offset, so the consumer resets it.

@@ -21,6 +21,7 @@ use crate::cluster::summary::{SHARE_RULE, ShareCounts};
 use crate::engine::SimTime;
 use crate::history::Evaluation;
 use crate::properties::Property;
+use crate::properties::lag::LagReport;
 use crate::protocol::client::OffsetReset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
@@ -186,7 +187,6 @@ impl Partition {
             premises: Premises::default(),
             results: Vec::new(),
         };
-        this.suspend_for_defects();
         this.take_over();
         this.timers
             .add(SimTime::ZERO + spec.describe_interval, Step::FirstRead);
@@ -454,8 +454,8 @@ impl Partition {
             }
             Step::Alter(offset) => {
                 self.persisted.alter(offset);
-                self.rises.last = None;
-                self.premises.was_altered = true;
+                self.premises.reset_max = self.premises.reset_max.max(offset);
+                self.premises.reset_at = Some(now);
                 self.read_state();
             }
         }
@@ -502,8 +502,7 @@ impl Partition {
         let response = share_offset(Ok(summary), Some(end));
         let lag = is_lag_known.then_some(response.lag);
         if let Some(lag) = lag {
-            self.check_lag(lag, summary, end);
-            self.rises.add(lag, end);
+            self.check_lag(LagReport { lag, end }, summary, summary_at);
         }
         self.reported = ReportedLag {
             lag,
