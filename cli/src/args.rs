@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use isrlab_reports::document::Document;
+use isrlab_runner::Gate;
 
 /// The format of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -35,4 +36,24 @@ pub(crate) struct OutputOptions {
     /// Hide progress and print only problems
     #[arg(long, short)]
     pub quiet: bool,
+}
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct GateArgs {
+    /// Exit with 1 if this property is violated, whatever is expected or allowed, and with 3 if it was not tested; repeatable
+    #[arg(long, value_name = "NAME", help_heading = "Exit code")]
+    require: Vec<String>,
+    /// Do not fail on violations of this property, or in runs with this cause or PROPERTY:CAUSE; repeatable.
+    /// `--allow all --require NAME` checks one property alone
+    #[arg(long, value_name = "NAME", help_heading = "Exit code")]
+    allow: Vec<String>,
+}
+
+impl GateArgs {
+    pub(crate) fn to_gate(&self) -> Gate {
+        Gate {
+            require: self.require.clone(),
+            allow: self.allow.clone(),
+        }
+    }
 }

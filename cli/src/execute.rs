@@ -19,7 +19,7 @@ use isrlab_sim::cluster::{NoObserver, Observer, Tee};
 use isrlab_sim::engine::SimTime;
 use serde_json::json;
 
-use crate::args::OutputOptions;
+use crate::args::{GateArgs, OutputOptions};
 use crate::progress::with_progress;
 use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 use crate::{examples, interrupt, output, paths};
@@ -32,8 +32,10 @@ pub(crate) struct RunOptions {
     /// Exit with 1 on a loss that the settings allow, and with 3 if a fault never happened, an
     /// expectation was not decided, or a setting was not used. Records that retention deleted or a
     /// reader skipped are not losses; check them with an expectation
-    #[arg(long)]
+    #[arg(long, help_heading = "Exit code")]
     strict: bool,
+    #[command(flatten)]
+    gate: GateArgs,
     /// Output folder. Repeating an interrupted command continues it [default: a folder in isrlab-out]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -73,6 +75,7 @@ impl RunOptions {
                 .threads
                 .map_or_else(isrlab_runner::cores, NonZeroUsize::get),
             strict: self.strict,
+            gate: self.gate.to_gate(),
             ..Plan::replay(scenario, self.input.reference())
         }
     }

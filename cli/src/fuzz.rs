@@ -31,9 +31,6 @@ pub(crate) struct FuzzArgs {
     /// Search under every profile
     #[arg(long, conflicts_with = "profile")]
     all_profiles: bool,
-    /// Do not fail on this known finding: a cause, a property, or PROPERTY:CAUSE; repeatable
-    #[arg(long, value_name = "NAME")]
-    allow: Vec<String>,
     /// Save the examples only as they were found
     #[arg(long)]
     no_shrink: bool,
@@ -50,12 +47,8 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         Some(_) => input.load(ByDefault::Rules)?,
         None => apply(random_cluster(), &input, ByDefault::Rules)?,
     };
-    for name in &args.allow {
-        scenario.file().check_allowed_name(name)?;
-    }
     let mut plan = Plan {
         kind: CommandKind::Fuzz,
-        allow: args.allow.clone(),
         no_shrink: args.no_shrink,
         ..args.run.plan(scenario, args.seeds.unwrap_or(1))
     };

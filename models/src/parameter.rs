@@ -21,13 +21,22 @@ pub struct Parameter {
     pub kind: ParameterKind,
     /// The help text.
     pub about: &'static str,
-    /// Whether it selects a profile or a bound. A run in which the user gives no such
-    /// parameter is a [survey](crate::check::Results::survey).
-    pub selects: bool,
+    selects: Selects,
     /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`.
     /// [`Values::resolve`] reads such files.
     pub any_text: Option<&'static str>,
     covering: Covering,
+}
+
+/// The part of a check that a parameter changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Selects {
+    /// It only adds documented results.
+    Nothing,
+    /// A size, a condition or a setting.
+    Bound,
+    /// The code under test, or one of its runs.
+    Subject,
 }
 
 /// The type of a parameter's values.
@@ -50,7 +59,7 @@ impl Parameter {
             name,
             kind,
             about,
-            selects: true,
+            selects: Selects::Bound,
             any_text: None,
             covering: |_| None,
         }
@@ -103,10 +112,18 @@ impl Parameter {
         }
     }
 
-    /// Clears [`Parameter::selects`], so a run with this parameter is still a survey.
+    /// Makes a run with this parameter expect no violation, as with the first parameter of each check.
+    pub(crate) const fn selects_subject(self) -> Self {
+        Self {
+            selects: Selects::Subject,
+            ..self
+        }
+    }
+
+    /// A run with this parameter is still a survey.
     pub(crate) const fn keeps_survey(self) -> Self {
         Self {
-            selects: false,
+            selects: Selects::Nothing,
             ..self
         }
     }
@@ -265,6 +282,16 @@ impl Values {
     }
 
     /// Whether `name` has an argument after all those of `other`.
+    /// Whether no argument selects a profile or a rule, so that documented violations are expected.
+    pub(crate) fn expects_documented(&self) -> bool {
+        let others = self
+            .parameters
+            .iter()
+            .filter(|it| it.selects == Selects::Subject);
+        let mut selecting = self.parameters.iter().take(1).chain(others);
+        !selecting.any(|it| self.is_given(it.name))
+    }
+
     pub(crate) fn is_given_after(&self, name: &str, other: &str) -> bool {
         let last = |name| self.arguments.iter().rposition(|it| it.0 == name);
         last(name) > last(other)
@@ -308,9 +335,9 @@ impl Values {
         error
     }
 
-    /// Whether no argument [selects](Parameter::selects) a profile or a bound.
+    /// Whether no argument selects a profile or a bound.
     pub(crate) fn is_survey(&self) -> bool {
-        let selects = |it: &Parameter| it.selects && self.is_given(it.name);
+        let selects = |it: &Parameter| it.selects > Selects::Nothing && self.is_given(it.name);
         !self.parameters.iter().any(selects)
     }
 

@@ -1,6 +1,6 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
 
-use isrlab_runner::{Check, CheckKind, Headline, PROPORTIONS, Status, Violation};
+use isrlab_runner::{Check, CheckKind, Headline, PROPORTIONS, Policy, Status, Violation};
 use isrlab_sim::cluster::Metric;
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
@@ -69,6 +69,7 @@ pub(crate) fn clause(check: &Check) -> String {
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
         (_, Status::Undecided) => " is undecided",
+        (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",
         (_, Status::Allowed) => " is violated as expected",
         (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",
         _ => " is violated",

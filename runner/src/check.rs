@@ -90,6 +90,16 @@ impl Outcome {
     }
 }
 
+/// The effect of a [`Gate`](crate::Gate) on a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Policy {
+    /// Any violation fails, even a loss that the settings allow.
+    Required,
+    /// The violation was not expected, but is allowed by name.
+    Allowed,
+}
+
 /// One statement about one run, one model, or a whole command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
@@ -99,6 +109,9 @@ pub struct Check {
     pub name: String,
     /// The result, which does not depend on `--strict`.
     pub status: Status,
+    /// Set if `--require`, `--allow` or the key `allow` applies to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy: Option<Policy>,
     /// The name of a [`Cause`], if a built-in property is violated; otherwise empty. A real run may show none.
     pub cause: String,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
@@ -153,11 +166,17 @@ impl Check {
             kind,
             name: name.into(),
             status,
+            policy: None,
             cause: String::new(),
             evidence: evidence.into(),
             place: String::new(),
             violation: None,
         }
+    }
+
+    /// Whether `--require` names it.
+    pub fn is_required(&self) -> bool {
+        self.policy == Some(Policy::Required)
     }
 
     /// `strict` is the option `--strict`.
@@ -168,7 +187,7 @@ impl Check {
             (SelfCheck, Allowed | Violated) => Outcome::Bug,
             (Start, _) => Outcome::NothingRan,
             (Completion, _) => Outcome::Incomplete,
-            (AllowedLoss, Violated) if !strict => Outcome::Tolerated,
+            (AllowedLoss, Violated) if !strict && !self.is_required() => Outcome::Tolerated,
             (_, Allowed) => Outcome::Tolerated,
             (_, Violated) => Outcome::Failed,
             (SelfCheck | Guarantee | Probe, NotTested) => Outcome::NotApplicable,

@@ -4,10 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckKind, Status};
-
-/// The `property` of a failed `[[expect]]` table.
-pub const EXPECTATION: &str = "expectation";
+use crate::{Check, CheckKind, EXPECTATION, Status};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use isrlab_scenarios::{
-    Axis, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError, similar_metrics,
+    Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError, similar_metrics,
 };
 use isrlab_sim::cluster::{ClusterSpec, METRICS};
 use isrlab_sim::engine::SimDuration;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::folder::CommandKind;
 use crate::layout::Layout;
-use crate::{Check, Control, PROPORTIONS, RunError, VERSION, parallel};
+use crate::{Check, Control, Gate, PROPORTIONS, RunError, VERSION, parallel};
 
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
@@ -47,8 +47,8 @@ pub struct Plan {
     pub strict: bool,
     /// The wall time after which a search starts no new seed; see [`Plan::set_budget`].
     pub budget: Option<Duration>,
-    /// The findings that do not fail a search: causes, properties, or `PROPERTY:CAUSE`.
-    pub allow: Vec<String>,
+    /// `--require` and `--allow`, without the names that the scenario allows.
+    pub gate: Gate,
     /// `--no-shrink`: a search saves its examples only as they were found.
     pub no_shrink: bool,
     /// The options that only `reproduce` has, each with its value.
@@ -76,7 +76,7 @@ struct StoredPlan {
     vary: Vec<String>,
     seeds: Seeds,
     strict: bool,
-    allow: Vec<String>,
+    gate: Gate,
 }
 
 /// One combination of values under one profile, ready to run.
@@ -89,6 +89,8 @@ pub struct Cell {
     pub spec: ClusterSpec,
     /// The names of the partitions of `spec`.
     pub layout: Arc<Layout>,
+    /// Applies to the checks of each run.
+    pub(crate) gate: Gate,
 }
 
 impl Cell {
@@ -101,6 +103,7 @@ impl Cell {
         Ok(Cell {
             number,
             layout: Arc::new(Layout::of(&spec)),
+            gate: Gate::default().with_scenario(&scenario),
             scenario,
             spec,
         })
@@ -123,7 +126,7 @@ impl Plan {
             plots: Vec::new(),
             strict: false,
             budget: None,
-            allow: Vec::new(),
+            gate: Gate::default(),
             no_shrink: false,
             real_options: Vec::new(),
             scenario,
@@ -231,7 +234,11 @@ impl Plan {
 
     /// The command that repeats one run.
     fn repeat_command(&self, cell: usize, seed: u64) -> String {
-        self.run_command("replay", cell, seed) + if self.strict { " --strict" } else { "" }
+        let mut command = self.run_command("replay", cell, seed);
+        for (option, name) in self.gate.options() {
+            command += &format!(" {option} {}", quoted(name));
+        }
+        command + if self.strict { " --strict" } else { "" }
     }
 
     /// The command that shows a violation in one run: a trace of the moment for an invariant, and
@@ -283,8 +290,8 @@ impl Plan {
         } else if is_simulated && (self.kind != CommandKind::Replay || self.seeds.count > 1) {
             option("--seeds", &self.seeds.count.to_string());
         }
-        for name in &self.allow {
-            option("--allow", name);
+        for (name, value) in self.gate.options() {
+            option(name, value);
         }
         self.plots
             .iter()
@@ -348,12 +355,6 @@ impl Plan {
         self.plots.iter().copied().chain(expected).collect()
     }
 
-    /// Returns the names of the findings that `--allow` or the `[fuzz]` table allows.
-    pub fn allowed_names(&self) -> impl Iterator<Item = &String> {
-        let tables = self.scenario.file().fuzz.iter();
-        tables.flat_map(|table| &table.allow).chain(&self.allow)
-    }
-
     /// Builds a cell.
     ///
     /// # Errors
@@ -365,7 +366,12 @@ impl Plan {
                 CommandKind::Sweep => self.scenario.at(&self.point(number))?,
                 _ => self.scenario.clone(),
             };
-            Cell::new(number, scenario, profile)
+            let gate = match self.kind {
+                // Real brokers get no excuse.
+                CommandKind::Reproduce => Gate::default(),
+                _ => self.gate.with_scenario(&scenario),
+            };
+            Cell::new(number, scenario, profile).map(|cell| Cell { gate, ..cell })
         };
         prepare().map_err(|diagnostics| match self.kind {
             CommandKind::Sweep => {
@@ -395,7 +401,7 @@ impl Plan {
     /// Checks the options and every cell, so that a long sweep does not end in an error.
     ///
     /// # Errors
-    /// If a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
+    /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
         self.check_options()?;
         let check = |cell| match self.kind {
@@ -407,6 +413,8 @@ impl Plan {
     }
 
     fn check_options(&self) -> Result<(), RunError> {
+        self.gate
+            .validate(&CheckNames::of_scenario(self.scenario.file()))?;
         let refuse = |message: String| Err(RunError::refused(message));
         for (index, axis) in self.axes.iter().enumerate() {
             let key = axis.key();
@@ -488,7 +496,7 @@ impl Plan {
                 .collect(),
             seeds: self.seeds,
             strict: self.strict,
-            allow: self.allow.clone(),
+            gate: self.gate.clone(),
         };
         serde_json::to_string(&stored).expect("a plan is plain data")
     }
@@ -519,7 +527,7 @@ impl Plan {
                 .collect::<Result<_, _>>()?,
             seeds: stored.seeds,
             strict: stored.strict,
-            allow: stored.allow,
+            gate: stored.gate,
             ..Plan::replay(scenario, stored.layers[0].origin())
         };
         plan.check_options().map(|()| plan)

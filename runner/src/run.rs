@@ -28,6 +28,9 @@ impl Run {
         expectations: &ExpectationObserver,
         summary: RunSummary,
     ) -> Self {
+        let mut checks = evaluate::checks(cell, expectations, &summary);
+        checks.iter_mut().for_each(|check| cell.gate.apply(check));
+        checks.extend(cell.gate.untested(checks.iter()));
         let record = RunRecord {
             cell: cell.number,
             seed,
@@ -36,7 +39,7 @@ impl Run {
                 .iter()
                 .map(|metric| (metric.value)(&summary).map(ExactValue::from))
                 .collect(),
-            checks: evaluate::checks(cell, expectations, &summary),
+            checks,
             not_validated: unvalidated::parts(&cell.spec, &summary),
             files: Vec::new(),
         };

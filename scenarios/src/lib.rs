@@ -15,6 +15,7 @@
 
 mod build;
 mod changes;
+mod check_names;
 mod defaults;
 mod diagnostic;
 mod document;
@@ -42,6 +43,7 @@ mod versions;
 pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use changes::{ByDefault, Changes, KeyValueError, key_value};
+pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownName};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, Status, Verdict};
 pub use file_kind::FileKind;

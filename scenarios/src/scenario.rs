@@ -16,6 +16,7 @@ use isrlab_sim::protocol::Profile;
 
 use crate::build::rules::{self, OwnRule, ProfileError};
 use crate::build::{Blueprint, InputFile, InputFiles, Scope, supported};
+use crate::check_names::CheckNames;
 use crate::diagnostic::{LoadError, Problem};
 use crate::document::Document;
 use crate::expect::{Check, Expectation, ExpectationObserver, Run, Verdict};
@@ -32,7 +33,8 @@ use crate::suggest::did_you_mean;
 use crate::sweep::{Axis, SweepSpec};
 
 /// Keys that can be set without changing the cluster that the expectations were written for.
-const RUN_KEYS: [&str; 5] = [
+const RUN_KEYS: [&str; 6] = [
+    "allow",
     "seed",
     "sample.every",
     "duration",
@@ -289,7 +291,7 @@ impl Scenario {
         self.with_layers(overrides.iter().map(layer))
     }
 
-    /// Whether other layers produce the same runs and have the same `expectations.scope`.
+    /// Whether other layers produce the same runs and have the same `expectations.scope` and `allow`.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
         let Ok(other) = &self.reload(layers, Cluster::Changed) else {
             return false;
@@ -306,6 +308,7 @@ impl Scenario {
         (self.seed(), self.sample_every(), self.profiles())
             == (other.seed(), other.sample_every(), other.profiles())
             && as_written(self) == as_written(other)
+            && file.allow == other_file.allow
             && file.fuzz == other_file.fuzz
             && (!is_random || file.settings == other_file.settings)
             && self
@@ -428,7 +431,7 @@ impl Scenario {
     /// Merges its layers into one TOML text that has the same runs under the selected profiles.
     ///
     /// The text compares only those profiles, and has only the expectations that apply. It has none if
-    /// an override changed the duration that they assume.
+    /// an override changed the duration that they assume. It allows the violations that the others expected.
     ///
     /// # Errors
     /// If only some of the profiles have a setting of `--properties`. A file cannot express that.
@@ -436,13 +439,25 @@ impl Scenario {
         let mut file = self.file().clone();
         let profiles = self.selected();
         file.compare = profiles.iter().map(|it| it.name().into()).collect();
-        for (table, expectation) in file.expectations.iter_mut().zip(self.expectations()) {
-            let under = profiles.iter().filter(|it| expectation.applies_to(it));
-            table.under = under.map(|it| it.name().into()).collect();
-        }
         let keeps_duration = self.duration() == self.written_duration;
-        file.expectations
-            .retain(|table| keeps_duration && !table.under.is_empty());
+        let mut allowed = self.file().allow.clone();
+        for (table, expectation) in file.expectations.iter_mut().zip(self.expectations()) {
+            let is_kept = |it: &&Profile| keeps_duration && expectation.applies_to(it);
+            let (kept, dropped): (Vec<_>, Vec<_>) = profiles.iter().partition(is_kept);
+            table.under = kept.iter().map(|it| it.name().into()).collect();
+            if dropped
+                .iter()
+                .any(|it| expectation.covers(it, &self.written_compare))
+            {
+                let name = expectation
+                    .allowed_name()
+                    .filter(|it| !allowed.contains(it));
+                allowed.extend(name);
+            }
+        }
+        file.expectations.retain(|table| !table.under.is_empty());
+        allowed.retain(|name| CheckNames::of_scenario(&file).check_allowed(name).is_ok());
+        file.allow = allowed;
         for profile in profiles {
             file.settings = self.file_under(profile).settings;
             if let Ok(merged) = self.with_file(file.clone())
@@ -516,16 +531,17 @@ impl Scenario {
             .map_err(|problem| self.input.resolve(problem))
     }
 
-    /// Whether an expectation that applies to `profile` expects a violation of this run.
+    /// Whether the scenario expects a violation of this run under `profile`. An expectation counts even if
+    /// it is skipped because the cluster has changed.
     ///
     /// One defect often violates several properties. So a violation also counts as expected if an
     /// expected violation has the same known cause. The exception: the settings allow the expected
     /// violation (`allowed_by`), but not this one.
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
-            self.expectations()
-                .iter()
-                .any(|expect| expect.is_in_force(profile, summary) && expect.expects(violation))
+            self.expectations().iter().any(|expect| {
+                self.is_in_force(expect, profile, summary) && expect.expects(violation)
+            })
         };
         let implies = |other: &Violation| {
             other.cause == violation.cause
@@ -540,10 +556,16 @@ impl Scenario {
                     .any(|other| implies(other) && is_expected(other))
     }
 
-    /// Whether an expectation that applies to `profile` expects a violation of this invariant.
+    /// Whether an expectation allows the violation that it expects in this run.
+    fn is_in_force(&self, expect: &Expectation, profile: &Profile, summary: &RunSummary) -> bool {
+        expect.covers(profile, &self.written_compare)
+            && expect.given.iter().all(|it| it.is_certain(summary))
+    }
+
+    /// Like [`Scenario::expects`], for an invariant.
     pub fn expects_invariant(&self, profile: &Profile, name: &str, summary: &RunSummary) -> bool {
         self.expectations().iter().any(|expect| {
-            expect.is_in_force(profile, summary)
+            self.is_in_force(expect, profile, summary)
                 && matches!(&expect.check, Check::ViolatesInvariant(it) if it == name)
         })
     }

@@ -14,13 +14,14 @@ use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
 use isrlab_sim::engine::SimDuration;
 
-use crate::args::OutputOptions;
+use crate::args::{GateArgs, OutputOptions};
 use crate::scenario::print_selected;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated. Without a profile or bound: all results are as documented
-  1  a guarantee is violated. Without a profile or bound: a result is not as documented
+  0  no guarantee is violated, except as allowed. Without a profile or rule, the documented
+     violations are expected
+  1  another violation was found. With the default profiles and bounds: a result is not as documented
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
      property was never tested; with --strict, anything was never tested
@@ -61,12 +62,8 @@ pub(crate) struct Common {
     /// Exit with 1 on a loss that the settings allow, and with 3 if no search takes some action or tests some property
     #[arg(long, help_heading = "Exit code")]
     pub strict: bool,
-    /// Fail if this property is violated, even if it is a probe or the violation is documented; repeatable
-    #[arg(long, value_name = "NAME", help_heading = "Exit code")]
-    require: Vec<String>,
-    /// Do not fail if this guarantee is violated; repeatable. `--allow all --require NAME` checks one property alone
-    #[arg(long, value_name = "NAME", help_heading = "Exit code")]
-    allow: Vec<String>,
+    #[command(flatten)]
+    gate: GateArgs,
     /// Show a counterexample to this property, and write or save only those; repeatable
     #[arg(long = "property", value_name = "NAME", help_heading = "Output")]
     pub properties: Vec<String>,
@@ -127,8 +124,7 @@ impl CheckArgs {
                 interrupt: None,
             },
             properties: options.properties.clone(),
-            required: options.require.clone(),
-            allowed: options.allow.clone(),
+            gate: options.gate.to_gate(),
             strict: options.strict,
         })
     }

@@ -11,8 +11,7 @@ use super::error::Error;
 
 /// A search of every run of a built-in model, like `isrlab check`.
 ///
-/// Without a profile, rule or bound, it passes if all results are as documented. Otherwise each
-/// violated guarantee fails it.
+/// Each violated guarantee fails it. Without a profile or rule, the documented violations are expected.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ModelCheck {
@@ -55,15 +54,15 @@ impl ModelCheck {
         self
     }
 
-    /// Fails if this property is violated, even if it is a probe or the violation is documented.
+    /// Demands that this property is tested and holds, even if it is a probe or its violation is documented.
     pub fn require(mut self, property: &str) -> Self {
-        self.request.required.push(property.into());
+        self.request.gate.require.push(property.into());
         self
     }
 
     /// Tolerates a violation of this guarantee. `all` stands for each one that is not required.
     pub fn allow(mut self, property: &str) -> Self {
-        self.request.allowed.push(property.into());
+        self.request.gate.allow.push(property.into());
         self
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use isrlab_runner::{Control, Plan, Sampling, cores, parallel, run, run_unobserved};
+use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes};
 use isrlab_sim::cluster::Observer;
@@ -30,6 +30,7 @@ pub struct Scenario {
     seeds: Option<u64>,
     threads: usize,
     strict: bool,
+    gate: Gate,
 }
 
 impl Scenario {
@@ -82,6 +83,7 @@ impl Scenario {
             seeds: None,
             threads: cores(),
             strict: false,
+            gate: Gate::default(),
         }
     }
 
@@ -142,6 +144,18 @@ impl Scenario {
         self
     }
 
+    /// Demands that each run tests this guarantee or invariant, and that it holds, whatever is expected or allowed.
+    pub fn require(mut self, property: &str) -> Self {
+        self.gate.require.push(property.into());
+        self
+    }
+
+    /// Tolerates violations by their property, their cause or `PROPERTY:CAUSE`. `all` stands for each one that is not required.
+    pub fn allow(mut self, name: &str) -> Self {
+        self.gate.allow.push(name.into());
+        self
+    }
+
     /// Runs each profile with each seed, like `isrlab replay`.
     ///
     /// # Errors
@@ -180,6 +194,7 @@ impl Scenario {
                 plan.runs()
             )));
         }
+        plan.check(Control::without_progress(&AtomicBool::new(false)))?;
         let run = run(
             &plan.prepare(0)?,
             plan.seeds.first,
@@ -206,6 +221,7 @@ impl Scenario {
         plan.seeds.count = self.seeds.unwrap_or(1);
         plan.threads = self.threads;
         plan.strict = self.strict;
+        plan.gate = self.gate.clone();
         Ok((plan, notes))
     }
 }

@@ -195,7 +195,7 @@ fn the_model_refuses_what_it_cannot_represent() {
         ("--rule hybrid --set rule.record=5", "records"),
         ("--rule hybrid --set duration=5s", "no such setting"),
         ("--profile equal-leo --lag 5", "choose an even --lag"),
-        ("--allow g3", "accepted are stays-in-isr"),
+        ("--allow g3", "accepted: a property (stays-in-isr"),
         ("--allow g1 --require g1", "contradicts"),
         ("--set min.insync.replicas=2", "needs your own --rule"),
         ("--invariants named.toml", "unknown name fault("),

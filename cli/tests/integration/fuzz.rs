@@ -244,11 +244,6 @@ fn a_bad_table_is_refused_with_its_line() {
         ("kinds = \"mirror-crash\"", "it needs a [[mirror]]"),
         ("kinds = \"unclean-election\"", "it needs safe = false"),
         ("kinds = \"disk-loss\"", "or safe = false"),
-        (
-            "allow = \"forgoten-proposal\"",
-            "did you mean \"forgotten-proposal\"?",
-        ),
-        ("allow = \"recovers:unknwn\"", "did you mean \"unknown\"?"),
         ("faults.max = 0", "faults.max"),
     ] {
         let lab = lab_with(&format!("[fuzz]\n{line}\n"));

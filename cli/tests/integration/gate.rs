@@ -17,7 +17,7 @@ fn lab() -> Lab {
 
 /// Runs a command, and asserts that its mark, its exit code and its JUnit file agree.
 #[track_caller]
-fn run_in(lab: &Lab, command: &str) -> Got {
+pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
     let got = lab.run_line(&format!("isrlab {command} --junit j.xml"));
     assert_ne!(got.code, 2, "{}", got.shown());
     let mark = got

@@ -37,6 +37,7 @@ mod progress;
 mod readme;
 mod report;
 mod reproduce;
+mod require_and_allow;
 mod rules;
 mod same_bytes;
 mod scope;

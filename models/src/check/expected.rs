@@ -87,6 +87,25 @@ fn parse_row(row: &str) -> Option<ExpectedResult> {
     })
 }
 
+/// Whether the table has a violation of the property in a model with the same profile, and with no kind of fault
+/// that `model` lacks. Their sizes may differ.
+pub(super) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
+    let own = features(model).collect_vec();
+    table
+        .iter()
+        .filter(|row| row.property == property && row.verdict == Verdict::Violated)
+        .any(|row| features(&row.model).all(|feature| own.contains(&feature)))
+}
+
+/// Splits the name of a model into its parts, without numbers, plural endings and parts such as "no delay".
+fn features(model: &str) -> impl Iterator<Item = String> {
+    let parts = model.split(", ").filter(|part| !part.starts_with("no "));
+    parts.map(|part| {
+        let words = part.split(' ').filter(|word| word.parse::<u32>().is_err());
+        words.map(|it| it.trim_end_matches(['e', 's'])).join(" ")
+    })
+}
+
 /// Compares one property of a report with the table.
 pub fn compare(table: &[ExpectedResult], report: &Report, property: &PropertyReport) -> Comparison {
     let expected = table

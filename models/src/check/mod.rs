@@ -12,6 +12,8 @@ use std::sync::Arc;
 
 pub use expected::{Comparison, ExpectedResult, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
+use isrlab_runner::Gate;
+use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
 pub use results::{Cell, ProfileResult, Results, Sentence};
 pub use search::Progress;
@@ -44,9 +46,6 @@ pub(crate) enum Models {
     Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
 }
 
-/// The name in [`Request::allowed`] that stands for every guarantee.
-pub(crate) const ALL: &str = "all";
-
 /// The input of [`Check::run`].
 #[derive(Clone, Debug, Default)]
 pub struct Request {
@@ -58,70 +57,43 @@ pub struct Request {
     pub limits: Limits,
     /// The properties whose counterexamples are wanted: see [`Results::selected`].
     pub properties: Vec<String>,
-    /// The properties that must hold, even if they are probes or their violation is documented.
-    pub required: Vec<String>,
-    /// The guarantees that may be violated. `all` stands for each one that is not required.
-    pub allowed: Vec<String>,
+    /// `--require` and `--allow`. A required probe becomes a guarantee.
+    pub gate: Gate,
     /// Whether a loss that the settings allow violates a guarantee.
     pub strict: bool,
 }
 
 impl Request {
-    /// Returns each property that the request names, after the option that names it.
-    pub(crate) fn named_properties(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let lists = [
-            ("property", &self.properties),
-            ("require", &self.required),
-            ("allow", &self.allowed),
-        ];
-        lists
-            .into_iter()
-            .flat_map(|(option, names)| names.iter().map(move |name| (option, name.as_str())))
-            .filter(|named| *named != ("allow", ALL))
-    }
-
-    /// Checks that each named property is one of `accepted`, and that none is both required and allowed.
-    pub(crate) fn validate(&self, accepted: Vec<&str>) -> Result<(), CheckError> {
-        if let Some((option, name)) = self
-            .named_properties()
-            .find(|(_, name)| !accepted.contains(name))
+    /// Checks its names. `searched` are the properties of the selected models. The gate may also name `others`, which
+    /// the check has only under other profiles or conditions.
+    pub(crate) fn validate<'a>(
+        &self,
+        searched: Vec<&'a str>,
+        others: impl IntoIterator<Item = &'a str>,
+    ) -> Result<(), CheckError> {
+        if let Some(name) = self
+            .properties
+            .iter()
+            .find(|it| !searched.contains(&it.as_str()))
         {
             return Err(CheckError::Invalid(format!(
-                "--{option} {name}: the selected profiles and conditions have no such property; accepted are {}",
-                accepted.join(", ")
+                "--property {name}: the selected profiles and conditions have no such property; accepted are {}",
+                searched.join(", ")
             )));
         }
-        match self
-            .required
-            .iter()
-            .find(|name| self.allowed.contains(name))
-        {
-            Some(name) => Err(CheckError::Invalid(format!(
-                "--require {name} contradicts --allow {name}; give only one of them"
-            ))),
-            None => Ok(()),
-        }
-    }
-
-    pub(crate) fn requires(&self, property: &str) -> bool {
-        self.required.iter().any(|name| name == property)
+        let names = CheckNames::of_model(searched.into_iter().chain(others));
+        self.gate
+            .validate(&names)
+            .map_err(|error| CheckError::Invalid(error.to_string()))
     }
 
     /// Returns the kind that a property has under this request.
     fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
-        if self.requires(property) || self.strict && kind == PropertyKind::AllowedLoss {
+        if self.gate.requires(property) || self.strict && kind == PropertyKind::AllowedLoss {
             PropertyKind::Guarantee
         } else {
             kind
         }
-    }
-
-    fn allows(&self, property: &str) -> bool {
-        !self.requires(property)
-            && self
-                .allowed
-                .iter()
-                .any(|name| name == property || name == ALL)
     }
 }
 
@@ -141,6 +113,8 @@ impl Check {
             check: self.name,
             about: self.about,
             survey: values.is_survey(),
+            expects_documented: values.expects_documented(),
+            gate: request.gate.clone(),
             ..Results::default()
         };
         match self.models {
@@ -148,14 +122,19 @@ impl Check {
             Models::Listed(models) => {
                 let spaces = models(values).map_err(|error| values.restore_argument(error))?;
                 let properties = spaces.iter().flat_map(|space| &space.checker.properties);
-                request.validate(properties.map(|info| info.name).unique().collect())?;
+                let table = table();
+                let rows = table.iter().filter(|row| row.model.starts_with(self.name));
+                request.validate(
+                    properties.map(|info| info.name).unique().collect(),
+                    rows.map(|row| row.property.as_str()),
+                )?;
                 results.add(&spaces, search.run(&spaces));
                 results.sentences = summary::sentences(&results);
             }
         }
         results.finish(request);
         (self.summarize)(&mut results);
-        summary::lead_with_required(&mut results);
+        summary::lead_with_unexpected(&mut results);
         Ok(results)
     }
 }

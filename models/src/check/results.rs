@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
-use isrlab_runner::{Check, CheckKind, CheckTotal, Status};
+use isrlab_runner::{Check, CheckKind, CheckTotal, Finding, Gate, Status};
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::expected::{Comparison, compare, table};
+use super::expected::{Comparison, compare, is_documented, table};
 use super::{Request, StateSpace};
 use crate::replay::ReplayError;
 
@@ -26,9 +26,10 @@ pub struct Results {
     /// The help text of the check.
     pub about: &'static str,
     /// Whether the user selected no profile or bound. Such a run is called a survey. It
-    /// passes if its violations are the ones in `models/expected`. Any other run fails on each
-    /// violated guarantee.
+    /// fails if any result differs from `models/expected`.
     pub survey: bool,
+    /// Whether the user selected no profile or rule. Then the documented violations do not fail, whatever the bounds.
+    pub expects_documented: bool,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
     /// Each property as a sentence, with its result under each profile.
@@ -50,8 +51,9 @@ pub struct Results {
     pub unexercised: Vec<String>,
     /// The properties and actions that no search has tested.
     pub untested: Vec<String>,
-    /// Whether one of [`Request::required`] is among them.
-    pub lacks_required: bool,
+    /// See [`Request::gate`].
+    #[serde(skip)]
+    pub gate: Gate,
 }
 
 /// The result for one property of one model.
@@ -79,6 +81,9 @@ pub struct Cell {
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
     pub comparison: Comparison,
+    /// Whether `models/expected` has this violation, possibly within other bounds.
+    #[serde(skip)]
+    pub(crate) is_documented: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
     pub(crate) when: &'static str,
@@ -110,6 +115,7 @@ impl Cell {
             kind: property.kind,
             verdict: property.verdict,
             fails: false,
+            is_documented: false,
             value: None,
             counterexample_states: property.counterexample_states(),
             comparison,
@@ -119,15 +125,6 @@ impl Cell {
             report: 0,
             scenario,
         }
-    }
-
-    fn is_failure(&self, survey: bool, request: &Request) -> bool {
-        let is_documented = survey && self.comparison != Comparison::NotInTable;
-        let must_hold = request.requires(&self.property)
-            || self.kind == PropertyKind::Guarantee
-                && !is_documented
-                && !request.allows(&self.property);
-        must_hold && self.verdict == Verdict::Violated || survey && self.comparison.is_changed()
     }
 }
 
@@ -140,7 +137,7 @@ pub struct Sentence {
     pub property: String,
     /// The kind after `--require` and `--strict`.
     pub kind: PropertyKind,
-    /// Whether it is an allowed loss, or a guarantee that [`Request::allowed`] excuses.
+    /// Whether it is an allowed loss, or a guarantee that [`Request::gate`] excuses.
     pub allowed: bool,
     /// One for each profile and condition, in display order.
     pub results: Vec<ProfileResult>,
@@ -207,6 +204,7 @@ impl Results {
                     condition: space.condition.map(str::to_owned),
                     model: report.model.clone(),
                     when: space.when,
+                    is_documented: is_documented(&table, &report.model, &property.name),
                     report: self.reports.len(),
                     ..Cell::new(
                         property,
@@ -232,18 +230,22 @@ impl Results {
     pub(super) fn finish(&mut self, request: &Request) {
         for cell in &mut self.matrix {
             cell.kind = request.kind_of(&cell.property, cell.kind);
-            cell.fails = cell.is_failure(self.survey, request);
+        }
+        for index in 0..self.matrix.len() {
+            self.matrix[index].fails =
+                self.check_of(&self.matrix[index]).status == Status::Violated;
         }
         for sentence in &mut self.sentences {
             sentence.kind = request.kind_of(&sentence.property, sentence.kind);
+            let violation = Finding {
+                kind: CheckKind::Guarantee,
+                property: sentence.property.clone(),
+                cause: String::new(),
+            };
             sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
-                || sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property);
+                || sentence.kind == PropertyKind::Guarantee && self.gate.allows(&violation);
         }
         self.selected = self.select(&request.properties);
-        self.lacks_required = self
-            .sentences
-            .iter()
-            .any(|it| request.requires(&it.property) && it.is_untested());
         self.untested = self.untested();
         for report in &self.reports {
             self.unexercised.extend(
@@ -257,10 +259,16 @@ impl Results {
 
     /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
     pub fn checks(&self, strict: bool, story: impl Fn(&Trace) -> String) -> Vec<CheckTotal> {
-        let results = self.matrix.iter().map(|cell| CheckTotal {
-            profile: cell.profile.clone(),
-            settings: cell.model.clone(),
-            ..CheckTotal::new(self.check_of(cell, &story), strict)
+        let results = self.matrix.iter().map(|cell| {
+            let mut check = self.check_of(cell);
+            if let Some(trace) = self.trace(cell).filter(|_| cell.fails) {
+                check.evidence += &format!("\n{}", story(trace));
+            }
+            CheckTotal {
+                profile: cell.profile.clone(),
+                settings: cell.model.clone(),
+                ..CheckTotal::new(check, strict)
+            }
         });
         let stopped = self.reports.iter().find_map(|report| report.stopped);
         let stopped = stopped.map(|reason| {
@@ -271,17 +279,15 @@ impl Results {
                 format!("stopped by {reason}"),
             )
         });
-        let required = self
-            .lacks_required
-            .then_some((CheckKind::Completion, "the required properties are tested"));
         let gaps = self
             .untested
             .iter()
             .map(|name| (CheckKind::Premise, name.as_str()));
-        let gaps = gaps.chain(required).filter(|_| !self.matrix.is_empty());
+        let gaps = gaps.filter(|_| !self.matrix.is_empty());
         let gaps =
             gaps.map(|(kind, name)| Check::new(kind, name, Status::NotTested, "never tested"));
         results
+            .chain(self.untested_requirements())
             .chain(
                 gaps.chain(stopped)
                     .map(|check| CheckTotal::new(check, strict)),
@@ -289,27 +295,53 @@ impl Results {
             .collect()
     }
 
-    fn check_of(&self, cell: &Cell, story: impl Fn(&Trace) -> String) -> Check {
-        let kind = match cell.kind {
-            PropertyKind::Probe if !cell.fails => CheckKind::Probe,
-            PropertyKind::AllowedLoss if !cell.fails => CheckKind::AllowedLoss,
-            _ => CheckKind::Guarantee,
-        };
-        let (status, mut evidence) = match cell.verdict {
-            _ if self.survey && cell.comparison.is_changed() => {
-                (Status::Violated, cell.comparison.to_string())
+    /// Returns a check for each required property and each profile under which no search has decided it.
+    pub fn untested_requirements(&self) -> Vec<CheckTotal> {
+        let mut totals = Vec::new();
+        for profile in self.matrix.iter().map(|cell| &cell.profile).unique() {
+            let cells = self.matrix.iter().filter(|cell| cell.profile == *profile);
+            let checks = cells.map(|cell| self.check_of(cell)).collect_vec();
+            for check in self.gate.untested(checks.iter()) {
+                totals.push(CheckTotal {
+                    profile: profile.clone(),
+                    ..CheckTotal::new(check, false)
+                });
             }
-            _ if cell.fails => (Status::Violated, self.property(cell).statement.to_string()),
-            Verdict::Violated if self.survey => (Status::Allowed, "it is documented".into()),
-            Verdict::Violated => (Status::Allowed, "it is allowed".into()),
-            Verdict::Holds => (Status::Held, String::new()),
-            Verdict::NotTested => (Status::NotTested, String::new()),
-            Verdict::Inconclusive => (Status::Undecided, "the search ended early".into()),
-        };
-        if let Some(trace) = self.trace(cell).filter(|_| cell.fails) {
-            evidence += &format!("\n{}", story(trace));
         }
-        Check::new(kind, cell.property.clone(), status, evidence)
+        totals
+    }
+
+    /// Returns the check of a cell. Its status is `Violated` only if it fails.
+    fn check_of(&self, cell: &Cell) -> Check {
+        let is_changed = cell.comparison.is_changed();
+        if self.survey && is_changed {
+            let evidence = cell.comparison.to_string();
+            return Check::new(
+                CheckKind::Guarantee,
+                &cell.property,
+                Status::Violated,
+                evidence,
+            );
+        }
+        let kind = match cell.kind {
+            PropertyKind::Guarantee => CheckKind::Guarantee,
+            PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
+            PropertyKind::Probe => CheckKind::Probe,
+        };
+        let is_expected = self.expects_documented && cell.is_documented && !is_changed;
+        let statement = self.property(cell).statement.as_str();
+        let (status, evidence) = match cell.verdict {
+            Verdict::Violated if is_expected || kind != CheckKind::Guarantee => {
+                (Status::Allowed, statement)
+            }
+            Verdict::Violated => (Status::Violated, statement),
+            Verdict::Holds => (Status::Held, ""),
+            Verdict::NotTested => (Status::NotTested, ""),
+            Verdict::Inconclusive => (Status::Undecided, "the search ended early"),
+        };
+        let mut check = Check::new(kind, &cell.property, status, evidence);
+        self.gate.apply(&mut check);
+        check
     }
 
     /// Whether any result fails the check.

@@ -117,13 +117,14 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
     }
 }
 
-/// Puts the violations that fail a survey, although they are documented, in front of its summary.
-pub(super) fn lead_with_required(results: &mut Results) {
+/// Puts the violations that fail the check in front of a summary that also has expected ones.
+pub(super) fn lead_with_unexpected(results: &mut Results) {
     let failures = || {
         results
             .matrix
             .iter()
-            .filter(|cell| results.survey && cell.fails && !cell.comparison.is_changed())
+            .filter(|cell| results.expects_documented && cell.fails)
+            .filter(|cell| !(results.survey && cell.comparison.is_changed()))
     };
     let lines = failures()
         .map(|cell| &*cell.property)

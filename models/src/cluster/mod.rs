@@ -59,17 +59,20 @@ pub(crate) static CHECK: Check = Check {
             || Profile::all().map(|it| it.base_name()).collect(),
             "Check this profile or release, such as kafka-3.9.1; repeatable [default: the latest]",
         )
-        .covering(|profile| Some(profile.base_name())),
+        .covering(|profile| Some(profile.base_name()))
+        .selects_subject(),
         Parameter::names(
             "defect",
             || Defect::NAMES.to_vec(),
             "Add this defect; repeatable",
-        ),
+        )
+        .selects_subject(),
         Parameter::names(
             "fixed",
             || Defect::NAMES.to_vec(),
             "Remove this defect; repeatable",
-        ),
+        )
+        .selects_subject(),
         Parameter::number("brokers", 2, "Number of brokers (2 to 4)"),
         Parameter::optional("replicas", "Replicas at the start [default: all brokers]"),
         Parameter::number("min-isr", 2, "min.insync.replicas at the start"),
@@ -112,7 +115,8 @@ pub(crate) static CHECK: Check = Check {
             Vec::new,
             "Take only these steps, as printed below a counterexample",
         )
-        .any_text("LIST"),
+        .any_text("LIST")
+        .selects_subject(),
     ],
     models: Models::Listed(models),
     summarize,

@@ -62,7 +62,9 @@ pub static CHECK: Check = Check {
             PROFILE,
         )
         .covering(|profile| Some(profile.isr_profile.name())),
-        Parameter::names("rule", Vec::new, RULE).any_text("FILE"),
+        Parameter::names("rule", Vec::new, RULE)
+            .any_text("FILE")
+            .selects_subject(),
         Parameter::names("invariants", Vec::new, INVARIANTS).any_text("FILE"),
         Parameter::names("set", Vec::new, SET).any_text("KEY=VALUE"),
         Parameter::flag(
@@ -134,7 +136,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let request @ Request { values, limits, .. } = search.request;
     let mut settings = settings(values).map_err(|error| values.restore_argument(error))?;
     // With one follower this probe holds under rules that violate it with two.
-    if request.requires(Counter::NewLeader.name()) && !values.is_given("followers") {
+    if request.gate.requires(Counter::NewLeader.name()) && !values.is_given("followers") {
         let of_rules = settings.iter().filter(|it| it.own_invariant().is_none());
         let with_two = of_rules.map(|it| Setting {
             followers: 2,
@@ -151,16 +153,15 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let names = own()
         .map(|it| &*it.name)
         .chain(Counter::ALL.map(Counter::name));
-    request.validate(names.unique().collect())?;
+    request.validate(names.unique().collect(), [])?;
     let mut counters = Counter::ALL.to_vec();
     let has_reads = values.is_given("reads");
     counters.retain(|&it| {
         let is_default = (!it.is_optional() || values.is_given("all"))
             && !(has_reads && it == Counter::G1Strict);
         is_default
-            || request
-                .named_properties()
-                .any(|(option, name)| option != "allow" && name == it.name())
+            || request.gate.requires(it.name())
+            || request.properties.iter().any(|name| name == it.name())
     });
     let own_timeout =
         (limits.timeout.is_none() && limits.max_states.is_none()).then_some(OWN_TIMEOUT);
@@ -234,6 +235,14 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     results.summary = summary::warnings(&settings, results, own_timeout);
     results.searched = summary::scope(&settings);
     Ok(())
+}
+
+/// Whether the documented results have a violation of the property under the profile, in any setting.
+fn is_documented(profile: &str, property: &str) -> bool {
+    let (start, result) = (format!("{profile}, "), format!("; {property}; violated;"));
+    EXPECTED
+        .lines()
+        .any(|row| row.starts_with(&start) && row.contains(&result))
 }
 
 /// Returns the bound of each counter, for the follower with the largest one.
@@ -379,6 +388,7 @@ impl Finding {
         Cell {
             profile: setting.profile_name().to_owned(),
             model: setting.to_string(),
+            is_documented: is_documented(setting.profile_name(), &property.name),
             value,
             unit,
             report: results.reports.len(),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
 use isrlab_sim::protocol::{NewLeaderReset, Profile};
@@ -10,7 +11,6 @@ use itertools::{Itertools, iproduct};
 use super::counter::Counter;
 use super::custom::{Custom, MAX_TICKS};
 use super::setting::{Behaviour, LimitedReads, Setting, Start};
-use crate::check::ALL;
 use crate::error::CheckError;
 use crate::parameter::{Values, in_range};
 
@@ -81,7 +81,7 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
         let rule = rule.map(|index| &definitions.rules[index]);
         let shared = definitions.invariants.iter().map(|it| &it.1);
         let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
-        let mut names = [&Counter::ALL.map(Counter::name)[..], &[ALL]].concat();
+        let mut names = [&Counter::ALL.map(Counter::name)[..], &[ALLOW_ALL]].concat();
         for invariant in [None].into_iter().chain(invariants.map(Some)) {
             if rule.is_none() && invariant.is_none() {
                 defaults.push(built_in(isr_profile, values)?);

@@ -15,7 +15,8 @@ use super::counterexample::diagram;
 pub use super::counterexample::{Detail, counterexample_text};
 use super::property_table::{PropertyTable, mark};
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
-use crate::human::{count, counted};
+use crate::group::grouped;
+use crate::human::{capitalized, count, counted, listed};
 
 /// The maximum number of changed results that the terminal lists.
 const LIST_MAX: usize = 6;
@@ -157,18 +158,19 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
         stopped.map(|reason| format!("Incomplete: a search was stopped ({}).", reason.name()));
     let untested = (!check.untested.is_empty() && stopped.is_none())
         .then(|| format!("Never tested: {}.", check.untested.join(", ")));
-    let caveat = stopped.or(untested);
+    let gaps = check.untested_requirements();
+    let gaps = grouped(gaps.iter().map(|it| (&it.check.name, &it.profile)));
+    let required = gaps
+        .into_iter()
+        .map(|(clause, profiles)| format!("{} under {}.", capitalized(clause), listed(profiles)));
+    let caveats = stopped.into_iter().chain(required).chain(untested);
     lines.extend(check.summary.iter().cloned());
-    if let Some(caveat) = caveat {
-        lines.insert(
-            if outcome == Outcome::Incomplete {
-                0
-            } else {
-                lines.len()
-            },
-            caveat,
-        );
-    }
+    let at = if outcome == Outcome::Incomplete {
+        0
+    } else {
+        lines.len()
+    };
+    lines.splice(at..at, caveats);
     let headline = if lines.is_empty() {
         "No guarantee had to hold.".to_owned()
     } else {
@@ -190,7 +192,7 @@ fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
         counted(states, "state"),
         counted(check.reports.len(), "model"),
     );
-    if check.survey && outcome.exit_code() == ExitCode::Held {
+    if check.expects_documented && outcome.exit_code() == ExitCode::Held {
         extent += " With --profile, a violated guarantee exits 1.";
     }
     let shows_none = view.properties.is_empty() && view.counterexamples.is_none();

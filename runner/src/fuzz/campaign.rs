@@ -331,6 +331,7 @@ impl Campaign {
     fn needs_repeat(&self, run: &Attempt) -> bool {
         let is_new = |check: &Check| {
             let must_be_tested = check.kind.is_users()
+                || check.is_required()
                 || [Property::Recovers, Property::AcknowledgedIsKept]
                     .map(Property::name)
                     .contains(&&*check.name);
@@ -417,12 +418,14 @@ impl Campaign {
         )?;
         Ok(run.map(|run| {
             let mut checks = Vec::new();
-            for check in run
+            let gate = plan.gate.with_scenario(&plan.scenario);
+            for mut check in run
                 .record
                 .checks
                 .into_iter()
                 .filter_map(|check| for_search(check, plan, scenario))
             {
+                gate.apply(&mut check);
                 if !checks.contains(&check) {
                     checks.push(check);
                 }
@@ -458,11 +461,6 @@ fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> 
             check.place = written.map_or(String::new(), |it| plan.scenario.location_of(it));
         }
         _ => {}
-    }
-    if Finding::of(&check)
-        .is_some_and(|finding| plan.allowed_names().any(|name| finding.is_named(name)))
-    {
-        check.status = Status::Allowed;
     }
     Some(check)
 }

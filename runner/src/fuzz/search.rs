@@ -114,6 +114,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
     if lacks(Property::Recovers) {
         gaps.push(gap(CheckKind::Premise, "no run tested recovery", ""));
     }
+    gaps.extend(plan.gate.untested(totals.iter().map(|total| &total.check)));
     let confirmed = Vec::from_iter(tested().filter_map(Finding::of).map(|it| it.to_string()));
     if tested()
         .any(|it| it.name == THIN_FINDING && it.evidence == FAILS && !confirmed.contains(&it.cause))

@@ -45,6 +45,7 @@ pub(super) fn thin(cell: &Cell, limits: &Fuzz) -> Result<(Cell, Vec<usize>), Str
     }
     let thin = Cell {
         number: cell.number,
+        gate: cell.gate.clone(),
         scenario: cell.scenario.clone(),
         layout: Layout::of(&spec).into(),
         spec,

@@ -244,6 +244,7 @@ fn prepare(
     file.expectations_scope = None;
     file.sweep = None;
     file.fuzz = None;
+    file.allow.clear();
     scenario.with_file(file).map_err(RunError::refused)
 }
 

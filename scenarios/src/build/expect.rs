@@ -11,6 +11,7 @@ use isrlab_sim::protocol::mirror::LagRule;
 use itertools::Itertools;
 
 use super::{Blueprint, check_order, check_replica, find};
+use crate::check_names::CheckNames;
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::{
@@ -18,7 +19,7 @@ use crate::expect::{
     Subject,
 };
 use crate::expression::parse;
-use crate::file::{Duration, Expect, ExpectationScope, PartitionChange};
+use crate::file::{Duration, Expect, ExpectationScope, PartitionChange, ScenarioFile};
 use crate::suggest::{did_you_mean, excerpt, quoted_list};
 
 /// The run that a scenario is loaded for. It decides which expectations apply.
@@ -75,6 +76,17 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
         })
     });
     expectations.collect()
+}
+
+/// Checks the names in the key `allow`.
+pub(super) fn check_allowed(file: &ScenarioFile, root: &Location) -> Result<(), Problem> {
+    for (index, name) in file.allow.iter().enumerate() {
+        if let Err(error) = CheckNames::of_scenario(file).check_allowed(name) {
+            let problem = root.entry("allow").element(index).problem(error.message);
+            return Err(problem.help(error.help).accepted(error.accepted));
+        }
+    }
+    Ok(())
 }
 
 struct CheckBuilder<'a> {

@@ -2,13 +2,10 @@
 
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::history::Cause;
-use isrlab_sim::properties::Property;
 
 use super::Blueprint;
-use crate::diagnostic::{LoadError, Problem};
-use crate::file::{FaultKind, ScenarioFile};
-use crate::suggest::{did_you_mean, excerpt};
+use crate::diagnostic::Problem;
+use crate::file::FaultKind;
 
 /// The shortest time in which random faults can start.
 const DURATION_MIN: SimDuration = SimDuration::from_secs(1);
@@ -23,12 +20,6 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
         return root.refuse("duration", message, format!("{DURATION_MIN} or longer"));
     }
     let at = root.entry("fuzz");
-    for (index, name) in table.allow.iter().enumerate() {
-        if let Some((message, help)) = unknown_finding(file, name) {
-            let problem = at.entry("allow").element(index).problem(message);
-            return Err(problem.help(help).accepted(finding_names()));
-        }
-    }
     let is_random = table.random_cluster == Some(true);
     let is_safe = table.safe != Some(false);
     let needs_every_copy = if is_random {
@@ -56,56 +47,4 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
         return Err(problem.help(format!("it needs {needed}")));
     }
     Ok(())
-}
-
-impl ScenarioFile {
-    /// Checks a name of `isrlab fuzz --allow`.
-    ///
-    /// # Errors
-    /// If no finding of this scenario can have the name.
-    pub fn check_allowed_name(&self, name: &str) -> Result<(), LoadError> {
-        unknown_finding(self, name).map_or(Ok(()), |(message, help)| {
-            let mut error = LoadError::in_file("--allow", message, help);
-            error.0.accepted = Some(finding_names());
-            Err(error)
-        })
-    }
-}
-
-/// Returns the properties and the causes that can be allowed. Self-checks cannot.
-fn properties_and_causes<'a>() -> (Vec<&'a str>, Vec<&'a str>) {
-    let guarantees = Property::ALL.iter().filter(|it| !it.is_self_check());
-    let properties = guarantees
-        .map(|property| property.name())
-        .chain(["expectation"]);
-    let causes = Cause::all().map(|cause| cause.name());
-    (properties.collect(), causes.collect())
-}
-
-fn finding_names() -> String {
-    let (properties, mut causes) = properties_and_causes();
-    causes.retain(|&cause| cause != Cause::Unknown.name());
-    format!(
-        "a property ({}), a cause ({}), PROPERTY:CAUSE, the name of an invariant, or the sentence of an expectation",
-        properties.join(", "),
-        causes.join(", ")
-    )
-}
-
-/// Returns a message and a suggestion if no finding can have the name.
-fn unknown_finding(file: &ScenarioFile, name: &str) -> Option<(String, Option<String>)> {
-    let (mut properties, mut causes) = properties_and_causes();
-    properties.extend(file.invariant_names());
-    causes.extend(file.expectations.iter().map(|table| table.that.as_str()));
-    let all = [&properties[..], &causes[..]].concat();
-    let (part, names) = match name.split_once(':') {
-        Some(_) if all.contains(&name) => return None,
-        Some((property, cause)) if properties.contains(&property) => (cause, causes),
-        Some((property, _)) => (property, properties),
-        None => (name, all),
-    };
-    (!names.contains(&part)).then(|| {
-        let message = format!("no finding has the name \"{}\"", excerpt(name));
-        (message, did_you_mean(part, names.into_iter()))
-    })
 }

@@ -133,6 +133,7 @@ impl Blueprint {
         this.rules = rules::build(&file.rules, root, faults)?;
         this.invariants = rules::invariants(&file.invariants, root, &Default::default(), faults)?;
         rules::check_invariant_names(file, root)?;
+        expect::check_allowed(file, root)?;
         this.listed = this.listed_profiles()?;
         this.compare = this
             .listed

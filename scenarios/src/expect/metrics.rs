@@ -57,7 +57,7 @@ impl Condition<RunQuantity> {
     }
 
     /// Whether it is true however the open waits end.
-    pub(super) fn is_certain(&self, summary: &RunSummary) -> bool {
+    pub(crate) fn is_certain(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, possible) == Interval::TRUE
     }
 

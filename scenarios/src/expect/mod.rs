@@ -257,9 +257,28 @@ impl Expectation {
         self.in_scope && self.is_under(profile)
     }
 
-    /// Whether it applies and its `given` holds. Only then does it allow the violation that it expects.
-    pub(crate) fn is_in_force(&self, profile: &Profile, summary: &RunSummary) -> bool {
-        self.applies_to(profile) && self.given.as_ref().is_none_or(|it| it.is_certain(summary))
+    /// Whether the violation that it expects is allowed under `profile`, even if it is skipped because the cluster has
+    /// changed. A known cause is also allowed under a profile that is not among those `written` in the file.
+    pub(crate) fn covers(&self, profile: &Profile, written: &[Profile]) -> bool {
+        let has_known_cause =
+            matches!(self.check, Check::Violates(_, Some(cause)) if cause != Cause::Unknown);
+        self.is_under(profile)
+            || self.is_as_written
+                && has_known_cause
+                && written.iter().all(|it| it.name() != profile.name())
+    }
+
+    /// Returns the name with which the key `allow` excuses the violation that it expects.
+    pub(crate) fn allowed_name(&self) -> Option<String> {
+        match &self.check {
+            Check::Violates(property, None) => Some(property.name().to_owned()),
+            Check::Violates(property, Some(cause @ Cause::Unknown)) => {
+                Some(format!("{}:{}", property.name(), cause.name()))
+            }
+            Check::Violates(_, Some(cause)) => Some(cause.name().to_owned()),
+            Check::ViolatesInvariant(name) => Some(name.clone()),
+            _ => None,
+        }
     }
 
     /// Whether it expects a violation. It must name the property; for a loss that the settings

@@ -45,9 +45,4 @@ pub struct Fuzz {
     /// `[settings]` in the file take precedence over random ones. Default: `false`.
     #[serde(rename = "random.cluster")]
     pub random_cluster: Option<bool>,
-    /// Findings that do not fail the search: causes, properties, or `PROPERTY:CAUSE`. Default:
-    /// none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(extend("x-one-or-many" = true))]
-    pub allow: Vec<String>,
 }

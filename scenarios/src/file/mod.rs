@@ -99,6 +99,11 @@ pub struct ScenarioFile {
     /// `scope` take precedence. Default: `"every-run"`.
     #[serde(rename = "expectations.scope")]
     pub expectations_scope: Option<ExpectationScope>,
+    /// Violations that do not fail a run, as with [`--allow`](verdicts.md#require-and-allow):
+    /// causes, properties, or `PROPERTY:CAUSE`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub allow: Vec<String>,
     /// [Known defects](versions.md#known-defects) to add to every profile. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]

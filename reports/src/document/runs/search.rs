@@ -3,6 +3,7 @@
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{AS_WRITTEN, THIN_FINDING, THIN_REFUSED};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
+use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
@@ -120,8 +121,11 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
             ));
         }
     }
-    let unused = plan
-        .allowed_names()
+    let gate = plan.gate.with_scenario(&plan.scenario);
+    let unused = gate
+        .allow
+        .iter()
+        .filter(|name| *name != ALLOW_ALL)
         .filter(|name| !findings.iter().any(|(it, _)| it.is_named(name)))
         .unique()
         .join(", ");
@@ -145,14 +149,17 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         .find_map(|(finding, _)| example(finding))
         .zip(folder)
     {
-        let strict = if example.finding.kind == CheckKind::AllowedLoss && plan.strict {
-            " --strict"
+        let Finding { kind, property, .. } = &example.finding;
+        let option = if gate.requires(property) {
+            format!(" --require {}", quoted(property))
+        } else if *kind == CheckKind::AllowedLoss && plan.strict {
+            " --strict".to_owned()
         } else {
-            ""
+            String::new()
         };
         let replay = |file: &String| {
             format!(
-                "isrlab replay {}{strict}",
+                "isrlab replay {}{option}",
                 quoted(&folder.file(file).to_string_lossy())
             )
         };
@@ -169,9 +176,9 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
     if results.is_complete() {
         commands.push(("Repeat this search:", plan.command()));
     }
-    let failures = findings
-        .iter()
-        .filter(|(_, totals)| totals[0].outcome == Outcome::Failed);
+    let failures = findings.iter().filter(|(_, totals)| {
+        totals[0].outcome == Outcome::Failed && !totals[0].check.is_required()
+    });
     let options = failures
         .filter_map(|(finding, _)| allow_name(finding))
         .map(|name| format!("--allow {}", quoted(&name)))

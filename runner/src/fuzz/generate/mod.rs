@@ -58,6 +58,8 @@ impl Generator {
         });
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
+        // The search applies it, so that an example still fails when it is replayed.
+        template.allow.clear();
         template.summary = None;
         template.about = None;
         template.sweep = None;

@@ -1,0 +1,172 @@
+//! `--require`, `--allow` and the key `allow` in each command.
+
+use isrlab::check::Outcome;
+
+use crate::common::Lab;
+use crate::gate::run_in;
+
+/// Every run violates the invariant `small`, and none tests `read-consistent`.
+const CLUSTER: &str = "title = 't'
+duration = '20s'
+brokers = 3
+compare = 'kafka-4.4'
+topic = [{ name = 't', replicas = [1, 2, 3] }]
+producer = [{ name = 'p', rate = '1/s' }]
+invariant = [{ name = 'small', condition = 'hw < 3' }]
+fuzz = { kinds = 'pause', 'faults.max' = 2, 'length.max' = '1s', triggers = false }
+";
+
+const RUNS: [&str; 4] = [
+    "replay c.toml --no-files --seeds 2",
+    "replay c.toml --no-files --set replica.lag.time.max.ms=9s",
+    "sweep c.toml --no-files --vary replica.lag.time.max.ms=9s,20s",
+    "fuzz c.toml --no-files --seeds 4",
+];
+
+fn lab(allow: &str) -> Lab {
+    let lab = Lab::new();
+    lab.write("c.toml", format!("allow = [{allow}]\n{CLUSTER}"));
+    lab
+}
+
+#[test]
+fn all_commands_with_runs_agree() {
+    let untested = "required property read-consistent was not tested";
+    for (allow, options, code, text) in [
+        ("", "", 1, "small"),
+        ("", "--allow recovers", 1, "small"),
+        ("", "--allow small", 0, "allowed"),
+        ("", "--set allow=small", 0, "allowed"),
+        ("'small'", "", 0, "allowed"),
+        ("'small'", "--require small", 1, "small"),
+        ("", "--allow all --require small", 1, "small"),
+        ("", "--allow all --require committed-is-kept", 0, "allowed"),
+        ("'small'", "--require read-consistent", 3, untested),
+        ("'small'", "--require monotone", 3, "it does not apply"),
+    ] {
+        for command in RUNS {
+            run_in(&lab(allow), &format!("{command} {options}"))
+                .code(code)
+                .out_has(text);
+        }
+    }
+}
+
+#[test]
+fn all_commands_refuse_the_same_names() {
+    for command in RUNS.into_iter().chain(["check cluster --faults 0"]) {
+        for (options, error) in [
+            ("--allow recover", "did you mean \"recovers\"?"),
+            ("--require recover", "did you mean \"recovers\"?"),
+            ("--require KAFKA-1211", "accepted: a property ("),
+            (
+                "--require all",
+                "--require: \"all\" is not an accepted name",
+            ),
+            ("--allow history-adds-up", "is not an accepted name"),
+            ("--allow recovers --require recovers", "contradicts"),
+        ] {
+            let line = format!("isrlab {command} {options}");
+            lab("").run_line(&line).code(2).err_has(error);
+        }
+    }
+    for (allow, similar) in [
+        ("'forgoten-proposal'", "forgotten-proposal"),
+        ("'recovers:unknwn'", "unknown"),
+    ] {
+        let got = lab(allow).run_line("isrlab replay c.toml").code(2);
+        got.err_has("c.toml:1:")
+            .err_has(&format!("did you mean \"{similar}\"?"));
+    }
+}
+
+#[test]
+fn a_requirement_overrides_each_excuse_and_is_in_the_printed_command() {
+    let lab = Lab::new();
+    for scenario in [
+        "kafka-1211",
+        "kafka-1211 --allow KAFKA-1211",
+        "zombie-leader --set producer.app.acks=1",
+    ] {
+        let line = format!("isrlab replay {scenario} --no-files");
+        lab.run_line(&line).code(0);
+        let got = lab
+            .run_line(&format!("{line} --require committed-is-kept"))
+            .code(1);
+        let start = got.out.find("isrlab replay").unwrap();
+        lab.run_line(got.out[start..].lines().next().unwrap())
+            .code(1);
+    }
+}
+
+#[test]
+fn each_profile_must_test_a_required_property() {
+    for command in [
+        "replay c.toml --no-files --require no-duplicates",
+        "fuzz c.toml --no-files --seeds 4 --require no-duplicates",
+        "check cluster --fencings 1 --require fenced-not-in-isr",
+    ] {
+        let run = |options| run_in(&lab("'all'"), &format!("{command} {options}"));
+        run("--profile kafka-4.4").code(0);
+        run("--profile kafka-2.4").code(3);
+        run("--profile kafka-4.4 --profile kafka-2.4")
+            .code(3)
+            .out_has("not tested under kafka-2.4");
+    }
+}
+
+#[test]
+fn a_folder_repeats_the_options_and_is_not_reused_with_others() {
+    let lab = lab("");
+    lab.run_line("isrlab replay c.toml --allow small --out o")
+        .code(0);
+    let manifest = lab.json("o/manifest.json");
+    lab.run_line(manifest["command"].as_str().unwrap()).code(0);
+    lab.run_line("isrlab replay c.toml").code(1);
+}
+
+#[test]
+fn a_shrunk_scenario_fails_although_its_source_allows_that() {
+    let lab = lab("'small'");
+    lab.run_line("isrlab shrink c.toml --out s.toml").code(0);
+    lab.run_line("isrlab replay s.toml").code(1);
+}
+
+#[test]
+fn a_skipped_expectation_still_allows_its_violation() {
+    for options in ["--set replica.lag.time.max.ms=9s", "--profile kafka-0.10.1"] {
+        run_in(&Lab::new(), &format!("replay kafka-1211 {options}"))
+            .code(0)
+            .out_has("committed-is-kept is violated as expected");
+    }
+}
+
+#[test]
+fn a_bound_alone_expects_only_the_documented_violations() {
+    for (bound, profile) in [
+        ("isr --followers 1", "pre-4485"),
+        ("replication --replicas 2 --records 1", "truncate-to-hw"),
+        ("mirror-lag --records 1", "jira"),
+        ("share-lag --records 1", "kip-1226"),
+        ("timestamps --max-clock 1", "kafka-0.10"),
+        ("cluster --fencings 3 --min-isr-changes 1", "kafka-4.4"),
+    ] {
+        run_in(&Lab::new(), &format!("check {bound}")).code(0);
+        run_in(&Lab::new(), &format!("check {bound} --profile {profile}")).code(1);
+    }
+    for options in ["--gap 3", "--require stays-in-isr"] {
+        run_in(&Lab::new(), &format!("check isr --followers 1 {options}"))
+            .code(1)
+            .out_has("stays-in-isr must hold, but is violated under");
+    }
+}
+
+#[test]
+fn the_library_has_both_options() {
+    let scenario = isrlab::Scenario::parse(CLUSTER).unwrap().allow("all");
+    assert_eq!(scenario.replay().unwrap().outcome, Outcome::Tolerated);
+    let require = |name| scenario.clone().require(name).replay();
+    assert_eq!(require("small").unwrap().outcome, Outcome::Failed);
+    assert_eq!(require("exact").unwrap().outcome, Outcome::Incomplete);
+    assert!(require("smal").is_err());
+}

@@ -1,0 +1,120 @@
+//! `--require` and `--allow`, for runs and models alike.
+
+use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownName};
+use serde::{Deserialize, Serialize};
+
+use crate::{Check, CheckKind, Finding, Policy, RunError, Status};
+
+/// The properties that must hold, and the violations that are excused. A requirement takes precedence.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gate {
+    /// The properties and invariants that must be tested and hold, whatever is expected or allowed.
+    pub require: Vec<String>,
+    /// The violations that do not fail: a name for [`Finding::is_named`], or `all`.
+    pub allow: Vec<String>,
+}
+
+impl Gate {
+    /// Checks its names against those of a scenario or a model.
+    ///
+    /// # Errors
+    /// If a name is unknown, or both required and allowed.
+    pub fn validate(&self, names: &CheckNames<'_>) -> Result<(), RunError> {
+        let refuse = |option: &str, error: UnknownName| {
+            let help = error.help.map_or(String::new(), |it| format!("; {it}"));
+            RunError::refused(format!(
+                "{option}: {}{help}\n  accepted: {}",
+                error.message, error.accepted
+            ))
+        };
+        for name in &self.require {
+            let result = names.check_property(name);
+            result.map_err(|error| refuse("--require", error))?;
+        }
+        for name in &self.allow {
+            let result = names.check_allowed(name);
+            result.map_err(|error| refuse("--allow", error))?;
+            if self.requires(name) {
+                return Err(RunError::refused(format!(
+                    "--require {name} contradicts --allow {name}; give only one of them"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a gate that also allows the names in the scenario's key `allow`.
+    #[must_use]
+    pub fn with_scenario(&self, scenario: &Scenario) -> Gate {
+        Gate {
+            require: self.require.clone(),
+            allow: [&scenario.file().allow[..], &self.allow].concat(),
+        }
+    }
+
+    /// Whether `--require` names the property or invariant.
+    pub fn requires(&self, property: &str) -> bool {
+        self.require.iter().any(|name| name == property)
+    }
+
+    /// Whether it excuses a violation. Nothing excuses a failed self-check.
+    pub fn allows(&self, finding: &Finding) -> bool {
+        let matches = |name: &String| name == ALLOW_ALL || finding.is_named(name);
+        finding.kind != CheckKind::SelfCheck
+            && !self.requires(&finding.property)
+            && self.allow.iter().any(matches)
+    }
+
+    /// Makes a violation of a required property fail, and excuses an allowed one.
+    pub fn apply(&self, check: &mut Check) {
+        if is_property(check) && self.requires(&check.name) {
+            check.policy = Some(Policy::Required);
+            if check.status == Status::Allowed {
+                check.status = Status::Violated;
+            }
+        } else if check.status == Status::Violated
+            && Finding::shown_by(check).is_some_and(|finding| self.allows(&finding))
+        {
+            check.policy = Some(Policy::Allowed);
+            check.status = Status::Allowed;
+        }
+    }
+
+    /// Returns a check that makes the command incomplete, for each required property that none of `checks` decides.
+    ///
+    /// `checks` are those of one run, or of a search under one profile.
+    pub fn untested<'a>(&self, checks: impl Iterator<Item = &'a Check> + Clone) -> Vec<Check> {
+        let mut gaps = Vec::new();
+        for name in &self.require {
+            let same = checks
+                .clone()
+                .filter(|it| is_property(it) && it.name == *name);
+            let (status, verb, reason) = match same.max_by_key(|it| it.status) {
+                None => (Status::NotTested, "was not tested", "it does not apply"),
+                Some(check) => match check.status {
+                    Status::NotTested => (check.status, "was not tested", &*check.evidence),
+                    Status::Undecided => (check.status, "is undecided", &*check.evidence),
+                    Status::Held | Status::Allowed | Status::Violated => continue,
+                },
+            };
+            let clause = format!("the required property {name} {verb}");
+            let gap = Check::new(CheckKind::Completion, clause, status, reason);
+            if !gaps.contains(&gap) {
+                gaps.push(gap);
+            }
+        }
+        gaps
+    }
+
+    /// Returns its command-line options, each with its value.
+    pub fn options(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let required = self.require.iter().map(|name| ("--require", name.as_str()));
+        required.chain(self.allow.iter().map(|name| ("--allow", name.as_str())))
+    }
+}
+
+/// Faults, settings and expectations may have the name of a property too.
+fn is_property(check: &Check) -> bool {
+    use CheckKind::*;
+    matches!(check.kind, Guarantee | Invariant | AllowedLoss)
+}

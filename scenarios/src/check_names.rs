@@ -1,0 +1,106 @@
+//! The names that `--require`, `--allow` and the key `allow` accept.
+
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
+use itertools::Itertools;
+
+use crate::file::ScenarioFile;
+use crate::suggest::{did_you_mean, excerpt};
+
+/// Allows every violation that is not required to hold.
+pub const ALLOW_ALL: &str = "all";
+
+/// Takes the place of the property in the name of a failed `[[expect]]` table.
+pub const EXPECTATION: &str = "expectation";
+
+/// The names of everything that a scenario or a model can violate, except self-checks.
+#[derive(Clone, Debug, Default)]
+pub struct CheckNames<'a> {
+    /// Built-in properties, and the user's invariants.
+    properties: Vec<&'a str>,
+    causes: Vec<&'a str>,
+    /// The sentences of expectations.
+    expectations: Vec<&'a str>,
+}
+
+/// The error for a name that is not among the [`CheckNames`].
+#[derive(Clone, Debug)]
+pub struct UnknownName {
+    /// Quotes the name.
+    pub message: String,
+    /// Suggests a similar name.
+    pub help: Option<String>,
+    /// Lists the valid names.
+    pub accepted: String,
+}
+
+impl<'a> CheckNames<'a> {
+    /// Returns the names of a model, whose violations have no causes.
+    pub fn of_model(properties: impl IntoIterator<Item = &'a str>) -> Self {
+        CheckNames {
+            properties: properties.into_iter().unique().collect(),
+            ..CheckNames::default()
+        }
+    }
+
+    /// Returns the names of a scenario's runs, including the guarantees that do not apply to it.
+    pub fn of_scenario(file: &'a ScenarioFile) -> Self {
+        let guarantees = Property::ALL.iter().filter(|it| !it.is_self_check());
+        let mut properties: Vec<&str> = guarantees.map(|it| it.name()).collect();
+        properties.extend(file.invariant_names());
+        CheckNames {
+            properties,
+            causes: Cause::all().map(|cause| cause.name()).collect(),
+            expectations: file.expectations.iter().map(|it| &*it.that).collect(),
+        }
+    }
+
+    /// Checks a name of `--require`.
+    ///
+    /// # Errors
+    /// Unless it is a property or an invariant.
+    pub fn check_property(&self, name: &str) -> Result<(), UnknownName> {
+        find(name, &self.properties, || self.accepted_properties())
+    }
+
+    /// Checks a name of `--allow` or of the key `allow`.
+    ///
+    /// # Errors
+    /// If no violation can have the name.
+    pub fn check_allowed(&self, name: &str) -> Result<(), UnknownName> {
+        let mut properties = self.properties.clone();
+        properties.extend(self.expectations.first().map(|_| EXPECTATION));
+        let causes = [&self.causes[..], &self.expectations].concat();
+        let all = [&properties[..], &causes, &[ALLOW_ALL]].concat();
+        let (part, names) = match name.split_once(':').filter(|_| !all.contains(&name)) {
+            Some((property, cause)) if properties.contains(&property) => (cause, causes),
+            Some((property, _)) => (property, properties),
+            None => (name, all),
+        };
+        find(part, &names, || {
+            let mut accepted = self.accepted_properties();
+            if !self.causes.is_empty() {
+                accepted += &format!(", a cause ({}), PROPERTY:CAUSE", self.causes.join(", "));
+            }
+            if !self.expectations.is_empty() {
+                accepted += ", the sentence of an expectation";
+            }
+            format!("{accepted}, or \"{ALLOW_ALL}\"")
+        })
+    }
+
+    fn accepted_properties(&self) -> String {
+        format!("a property ({})", self.properties.join(", "))
+    }
+}
+
+fn find(name: &str, names: &[&str], accepted: impl Fn() -> String) -> Result<(), UnknownName> {
+    if names.contains(&name) {
+        return Ok(());
+    }
+    Err(UnknownName {
+        message: format!("\"{}\" is not an accepted name", excerpt(name)),
+        help: did_you_mean(name, names.iter().copied()),
+        accepted: accepted(),
+    })
+}
