@@ -40,6 +40,14 @@ pub enum CheckKind {
 }
 
 impl CheckKind {
+    /// Whether such a check is a property or an invariant that can be required. A fault may have the same name.
+    pub fn is_property(self) -> bool {
+        matches!(
+            self,
+            CheckKind::Guarantee | CheckKind::Invariant | CheckKind::AllowedLoss
+        )
+    }
+
     /// Whether the scenario states such checks.
     pub fn is_users(self) -> bool {
         matches!(self, CheckKind::Expectation | CheckKind::Invariant)

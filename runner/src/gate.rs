@@ -67,7 +67,7 @@ impl Gate {
 
     /// Makes a violation of a required property fail, and excuses an allowed one.
     pub fn apply(&self, check: &mut Check) {
-        if is_property(check) && self.requires(&check.name) {
+        if check.kind.is_property() && self.requires(&check.name) {
             check.policy = Some(Policy::Required);
             if check.status == Status::Allowed {
                 check.status = Status::Violated;
@@ -88,7 +88,7 @@ impl Gate {
         for name in &self.require {
             let same = checks
                 .clone()
-                .filter(|it| is_property(it) && it.name == *name);
+                .filter(|it| it.kind.is_property() && it.name == *name);
             let (status, verb, reason) = match same.max_by_key(|it| it.status) {
                 None => (Status::NotTested, "was not tested", "it does not apply"),
                 Some(check) => match check.status {
@@ -111,10 +111,4 @@ impl Gate {
         let required = self.require.iter().map(|name| ("--require", name.as_str()));
         required.chain(self.allow.iter().map(|name| ("--allow", name.as_str())))
     }
-}
-
-/// Faults, settings and expectations may have the name of a property too.
-fn is_property(check: &Check) -> bool {
-    use CheckKind::*;
-    matches!(check.kind, Guarantee | Invariant | AllowedLoss)
 }

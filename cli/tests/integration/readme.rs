@@ -7,6 +7,7 @@ use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{assert_data_eq, file};
 
 use crate::common::{Lab, root};
+use crate::gate::run_in;
 use crate::links::pages;
 use crate::page::{Reader, parse_commands};
 
@@ -31,11 +32,39 @@ fn the_readme_and_the_findings_on_the_isr_work() {
         "isrlab-out/kafka-4485/timeline.svg",
         "docs/findings/kafka-4485.svg",
     );
+    let figure = reader.lab.read("isrlab-out/kafka-4485/timeline.svg");
+    assert!(figure.contains(">proposed-4485, post-4485<"));
     reader.follow("docs/findings/isr.md");
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 20);
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 23);
     assert_fits_screen(&reader.outputs["isrlab check isr"], 35);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
+}
+
+#[test]
+fn the_flapping_fails_unless_it_is_expected_or_allowed() {
+    let lab = Lab::new();
+    let text = lab.run(&["show", "kafka-4485"]).out;
+    let kept = text
+        .split("[[expect]]")
+        .filter(|it| !it.contains("violates ="));
+    lab.write("copy.toml", Vec::from_iter(kept).join("[[expect]]"));
+    for (arguments, code) in [
+        ("copy.toml", 1),
+        ("copy.toml --allow KAFKA-4485", 0),
+        ("kafka-4485", 0),
+        ("kafka-4485 --require stays-in-isr", 1),
+        ("kafka-4485 --set replica.lag.time.max.ms=5s", 0),
+        ("kafka-4485 --seeds 2", 0),
+        ("kafka-4485 --profile kafka-0.10.1", 0),
+    ] {
+        run_in(
+            &lab,
+            &format!("replay {arguments} --duration 31s --no-files"),
+        )
+        .code(code)
+        .out_has("cause: KAFKA-4485");
+    }
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn a_rule_runs_beside_the_scenarios_profiles_or_on_top_of_the_given_ones() {
     };
     assert_eq!(
         profiles("--rule pre-4485.toml"),
-        ["pre-4485", "post-4485", "custom-pre-4485"]
+        ["pre-4485", "proposed-4485", "post-4485", "custom-pre-4485"]
     );
     assert_eq!(
         profiles("--rule hybrid --profile kafka-4.4"),

@@ -102,11 +102,7 @@ impl<'a> Trigger<'a> {
         let mut spec = cell.spec.clone();
         hide_socket_buffers(&mut spec);
         let ((simulated, first), mut steps) = (run(&spec, 0)?, BTreeMap::new());
-        let violation = simulated
-            .history
-            .forbidden()
-            .copied()
-            .min_by_key(|it| it.property);
+        let violation = predicted(&simulated).copied().min_by_key(|it| it.property);
         if let Some(violation) = &violation {
             let mut fixed = spec.clone();
             if let Cause::Defect(defect) = violation.cause {
@@ -306,12 +302,7 @@ impl<'a> Trigger<'a> {
             .iter()
             .filter(|it| it.violation.is_some());
         let mut names = BTreeSet::from_iter(invariants.map(|it| it.name.as_str()));
-        names.extend(
-            self.simulated
-                .history
-                .forbidden()
-                .map(|it| it.property.name()),
-        );
+        names.extend(predicted(&self.simulated).map(|it| it.property.name()));
         let checks = record
             .checks
             .iter()
@@ -321,6 +312,15 @@ impl<'a> Trigger<'a> {
         });
         reasons.collect::<Option<_>>().unwrap_or_default()
     }
+}
+
+/// Returns the simulated violations that a real run must be able to show.
+///
+/// A real run cannot judge `stays-in-isr`, because the logs lack the fetches. But it counts the removals, and compares
+/// them with the simulation.
+fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
+    let violations = simulated.history.forbidden();
+    violations.filter(|it| it.property != Property::StaysInIsr)
 }
 
 /// Returns each change after the warm-up, as its partition and the states before and after.
@@ -346,6 +346,21 @@ mod tests {
 
     use super::*;
     use crate::FaultResult;
+
+    fn clean_run(metadata: PartitionMetadata, faults: Vec<FaultResult>) -> RealRun {
+        let mut run = RealRun {
+            recording: Default::default(),
+            findings: Default::default(),
+            offsets: String::new(),
+            logs: Logs::read(&[]).unwrap(),
+            metadata: vec![metadata],
+            start_ms: 0,
+            exited: BTreeSet::new(),
+            faults,
+        };
+        run.findings.records.kept = 500;
+        run
+    }
 
     /// Returns the exit code of a run of `forgotten-proposal` on a fixed build, after `change`.
     fn exit_code(tables: &str, strict: bool, change: impl Fn(&mut RealRun, Violation)) -> u8 {
@@ -373,17 +388,7 @@ mod tests {
             at_ms: Some(0),
             status: FaultStatus::Applied,
         });
-        let mut run = RealRun {
-            recording: Default::default(),
-            findings: Default::default(),
-            offsets: String::new(),
-            logs: Logs::read(&[]).unwrap(),
-            metadata: vec![metadata],
-            start_ms: 0,
-            exited: BTreeSet::new(),
-            faults: faults.collect(),
-        };
-        run.findings.records.kept = 500;
+        let mut run = clean_run(metadata, faults.collect());
         change(&mut run, trigger.violation.unwrap());
         trigger.judge(&run).outcome(strict).exit_code() as u8
     }
@@ -416,6 +421,21 @@ mod tests {
             };
             assert_eq!(exit_code("", false, change), code, "{property:?}");
         }
+    }
+
+    #[test]
+    fn simulated_flapping_leaves_a_real_run_complete() {
+        let scenario = Scenario::from_library("kafka-4485-scaled").unwrap();
+        let cell = Plan::replay(scenario, "t").prepare(0).unwrap();
+        let trigger = Trigger::new(&cell, || false).unwrap();
+        assert_eq!(
+            trigger.simulated.history.violations[0].property,
+            Property::StaysInIsr
+        );
+        let record = trigger.judge(&clean_run(PartitionMetadata::new(&[1, 2, 3]), Vec::new()));
+        let check = record.checks.iter().find(|it| it.name == "stays-in-isr");
+        assert_eq!(check.unwrap().status, Status::NotTested);
+        assert_eq!(record.outcome(false).exit_code() as u8, 0);
     }
 
     #[test]

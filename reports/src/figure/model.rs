@@ -140,7 +140,36 @@ pub enum Marker {
     Up,
 }
 
+impl Panel {
+    /// Whether the panels are equal, except for lines that are less than half a pixel apart.
+    pub(super) fn looks_like(&self, other: &Panel) -> bool {
+        (&self.title, &self.summary, &self.faults) == (&other.title, &other.summary, &other.faults)
+            && all_pairs(&self.rows, &other.rows, Row::looks_like)
+    }
+}
+
+/// Whether two lists have the same length, and their elements match in order.
+fn all_pairs<T>(left: &[T], right: &[T], matches: impl Fn(&T, &T) -> bool) -> bool {
+    left.len() == right.len() && left.iter().zip(right).all(|(a, b)| matches(a, b))
+}
+
 impl Row {
+    fn looks_like(&self, other: &Row) -> bool {
+        // An axis that is shared with other rows can only bring the lines closer.
+        let (low, high) = self.extent(ALL);
+        let distance = |a, b| (self.y.position(a) - self.y.position(b)).abs();
+        let pixel = distance(low, high.min(self.cap)) / self.height;
+        let is_near = |a: &Point, b: &Point| a.0 == b.0 && distance(a.1, b.1) <= pixel / 2.0;
+        let is_alike = |a: &Series, b: &Series| match (&a.data, &b.data) {
+            (Data::Line { parts: left, .. }, Data::Line { parts: right, .. }) => {
+                a.name == b.name && all_pairs(left, right, |a, b| all_pairs(a, b, is_near))
+            }
+            _ => a == b,
+        };
+        (&self.title, &self.note, &self.y) == (&other.title, &other.note, &other.y)
+            && all_pairs(&self.series, &other.series, is_alike)
+    }
+
     /// Leaves out the series without data.
     pub(super) fn new(title: &str, y: Scale, series: impl IntoIterator<Item = Series>) -> Row {
         let has_data = |series: &Series| match &series.data {

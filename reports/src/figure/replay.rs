@@ -5,7 +5,7 @@ use isrlab_sim::engine::SimTime;
 use itertools::Itertools;
 
 use super::model::{Figure, Panel, Row};
-use crate::group::grouped;
+use crate::group::{grouped, grouped_by};
 use crate::human::{counted, moment, ms};
 use crate::run_log::{Details, RunDetails};
 
@@ -89,7 +89,7 @@ pub(crate) fn duration_ns(details: &Details) -> u64 {
         .fold(1, Ord::max)
 }
 
-/// Builds a figure with a panel for each subject, such as a partition, in each run. Equal panels are merged.
+/// Builds a figure with a panel for each subject, such as a partition, in each run. Runs that look alike share a panel, and so do equal subjects.
 ///
 /// `subjects` has their names, the most important first. `panel` gets an index into it. `total` counts those
 /// without a name too. Returns `None` without panels.
@@ -102,10 +102,8 @@ pub(crate) fn figure(
 ) -> Option<Figure> {
     let subjects = subjects.into_iter().enumerate().map(|(index, name)| {
         let runs = details.runs.iter();
-        (
-            grouped(runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name())))),
-            name,
-        )
+        let panels = runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name())));
+        (grouped_by(panels, Panel::looks_like), name)
     });
     let (mut panels, mut omitted) = (Vec::new(), total);
     for (runs, names) in grouped(subjects) {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use isrlab_runner::folder::CommandKind::Reproduce;
-use isrlab_runner::{CheckKind, CheckTotal, Finding, NOT_OBSERVED, Outcome, Results, Status};
+use isrlab_runner::{CheckKind, CheckTotal, Finding, NOT_OBSERVED, Outcome, Plan, Results, Status};
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item};
@@ -42,6 +42,38 @@ pub(crate) fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
 pub(crate) fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
     let totals = problems(results).into_iter().flatten();
     grouped(totals.filter_map(|total| Some((Finding::shown_by(&total.check)?, total))))
+}
+
+/// Returns the properties and invariants that a whole run is expected to violate, and the required ones.
+pub(crate) fn named_properties(plan: &Plan) -> impl Iterator<Item = &str> {
+    let tables = plan.scenario.file().expectations.iter();
+    let expected = tables
+        .filter(|it| it.at.is_none())
+        .flat_map(|it| &it.violates);
+    expected
+        .chain(&plan.gate.require)
+        .map(String::as_str)
+        .unique()
+}
+
+/// Returns the result of a property or invariant in one cell, in a word or two.
+pub(crate) fn result_in(results: &Results, cell: usize, name: &str) -> &'static str {
+    let totals = results.checks.iter().filter(|it| it.cell == Some(cell));
+    let same = totals.filter(|it| it.check.kind.is_property() && it.check.name == name);
+    match same.map(|it| it.check.status).max() {
+        None | Some(Status::NotTested) => "not tested",
+        Some(Status::Held) => "held",
+        Some(Status::Undecided) => "undecided",
+        Some(Status::Allowed | Status::Violated) => "violated",
+    }
+}
+
+/// Whether the scenario's summary and the table of results explain every violation. Then only the page has the details.
+pub(crate) fn is_brief(results: &Results) -> bool {
+    let plan = &results.plan;
+    let has_column =
+        |totals: &Vec<&CheckTotal>| named_properties(plan).contains(&&*totals[0].check.name);
+    has_true_summary(results) && plan.seeds.count == 1 && problems(results).iter().all(has_column)
 }
 
 pub(crate) fn blocks(results: &Results) -> Vec<Block> {
@@ -100,18 +132,18 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
             let reasons = totals.iter().map(|total| &total.check.evidence);
             (reasons.unique().join(", or "), &totals[0].check.name)
         });
-    // An introductory example has room for a hint, but not for the reasons.
+    // An introductory example has room for a hint, but not for the names.
     let is_example = has_true_summary(results);
-    let untested = grouped(untested)
-        .into_iter()
-        .map(|(reason, names)| match is_example {
-            true => names.iter().join(", "),
-            false if reason == NOT_OBSERVED => {
-                format!("{} properties ({reason}; see checks.csv)", names.len())
-            }
-            false => format!("{} ({reason})", listed(names)),
-        })
-        .join(", ");
+    let describe = |(reason, names): (String, Vec<&String>)| match reason.as_str() {
+        NOT_OBSERVED => format!("{} properties ({reason}; see checks.csv)", names.len()),
+        _ => format!("{} ({reason})", listed(names)),
+    };
+    let untested = untested.collect_vec();
+    let untested = if is_example && !untested.is_empty() {
+        format!("{} (see checks.csv)", counted(untested.len(), "guarantee"))
+    } else {
+        grouped(untested).into_iter().map(describe).join(", ")
+    };
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
@@ -125,7 +157,11 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     ];
     let own = held.iter().filter(|totals| totals[0].check.kind.is_users());
     vec![
-        Block::Items(items),
+        if is_brief(results) {
+            Block::on_page([Block::Items(items)])
+        } else {
+            Block::Items(items)
+        },
         Block::Note(sentences.into_iter().flatten().join(" ")),
         Block::collapsed(
             "Expectations and invariants that held",

@@ -95,7 +95,8 @@ pub fn runs(
     sections.extend(of_worst_seed);
     sections.extend([
         Section {
-            has_title_in_text: results.search.is_some() || !checks::problems(results).is_empty(),
+            has_title_in_text: results.search.is_some()
+                || !(checks::problems(results).is_empty() || checks::is_brief(results)),
             ..Section::new(
                 "checks",
                 "Checks",
@@ -104,7 +105,7 @@ pub fn runs(
                     .chain(caveats(results).map(Block::Note)),
             )
         },
-        story::section(plan, details),
+        story::section(plan, details, checks::is_brief(results)),
         Section::new("metrics", "All metrics", all_metrics(&grid)),
         Section::new("reproduce", "Reproduce", [Block::on_page(reproduce(plan))]),
     ]);
@@ -214,6 +215,11 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     let table = if plan.seeds.count == 1 {
         let mut table = TableBuilder::new("Results", cells);
         table.text("profile", |cell| cell.profile.clone());
+        for name in checks::named_properties(plan) {
+            table.text(name, |cell| {
+                checks::result_in(grid.results, cell.cell, name)
+            });
+        }
         for metric in metrics {
             table
                 .number(wording::label(metric), |cell| {

@@ -69,7 +69,7 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
         text += &format!("; {undecided} had no verdict");
     }
     let flapped = results.cells[0].metric("flapped").mean().unwrap_or(0.0) * runs as f64;
-    // Flapping violates no guarantee, but can be the reason for the runs.
+    // Flapping violates no guarantee that real runs test, but can be the reason for the runs.
     if failed == 0 && flapped > 0.0 {
         text += &format!(". Replicas left the ISR and came back in {flapped:.0} of {runs}");
     }

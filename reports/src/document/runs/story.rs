@@ -12,8 +12,8 @@ use crate::run_log::Details;
 use crate::story::{short_story, steps_to};
 
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
-/// unless it is ordinary.
-pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
+/// unless it is ordinary or the report `is_brief`.
+pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section {
     let checks = details.runs.iter().flat_map(|run| {
         let checks = run.record.checks.iter();
         checks.filter_map(move |check| Some((run, check, check.violation.as_deref()?)))
@@ -30,7 +30,7 @@ pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
             check.name,
             run.spec.profile.name()
         );
-        if blocks.is_empty() && !is_ordinary(check) {
+        if blocks.is_empty() && !is_ordinary(check) && !is_brief {
             blocks.push(Block::Note(format!("{title}: the main steps")));
             blocks.extend(short_story(&steps).map(Block::Text));
         }
