@@ -95,3 +95,22 @@ fn the_checks_of_an_election_count_only_after_one() {
         assert_eq!(result(&old, property), None, "{property:?}");
     }
 }
+
+#[test]
+fn a_custom_rule_is_judged_by_what_it_does_on_any_version() {
+    let old = "'caught.up.now' = 'offset >= leo', 'caught.up.at.previous.fetch' = 'false'";
+    for version in ["kafka-0.8.2", "kafka-4.4"] {
+        for (clauses, cause) in [
+            (old, Cause::MovingLogEnd),
+            ("leaves = 'true'", Cause::Unknown),
+        ] {
+            let rule = format!("rule = [{{ name = 'own', {clauses} }}]");
+            let summary = run(&format!("{version}+own"), &rule);
+            assert_eq!(
+                result(&summary, StaysInIsr),
+                Some(Violated(cause)),
+                "{version}: {clauses}"
+            );
+        }
+    }
+}

@@ -205,7 +205,7 @@ properties! {
         sentence: "an established leader never removes a follower that keeps up",
         premise: "an ISR check finds a follower that keeps up",
         // Before KIP-16 a burst of records removes a follower on purpose.
-        applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages,
+        applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages || it.profile.custom.is_some(),
     }
     Guarantee G1 {
         name: "g1",

@@ -1,10 +1,21 @@
-//! Measures for how long a partition has committed nothing although valid records were offered.
+//! Finds out whether a partition commits the valid records that are offered to it.
 //!
 //! Invalid records do not count: they are not appended, do not stay pending, and fail with errors that are not retriable.
 
 use std::collections::BTreeMap;
 
+use super::DELAY_THRESHOLD;
 use crate::engine::{SimDuration, SimTime};
+use crate::protocol::ProduceError;
+
+/// The records that a partition has not committed when a run ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Uncommitted {
+    /// For how long a healthy partition has had records without a commit, or has kept refusing them.
+    pub stall: SimDuration,
+    /// Valid records have waited or failed since the last commit. A producer's own limits can cause that too.
+    pub is_waiting: bool,
+}
 
 /// The writes to one partition since its last commit.
 #[derive(Clone, Debug, Default)]
@@ -13,8 +24,10 @@ pub(super) struct Commits {
     committed_at: SimTime,
     /// The first append since then.
     appended_at: Option<SimTime>,
-    /// By producer: the first and the last failure of a series that no commit interrupts.
-    failures: BTreeMap<u32, (SimTime, SimTime)>,
+    /// The latest error of a valid batch.
+    failed_at: SimTime,
+    /// By producer: the first and the last of a series of refusals that no commit interrupts.
+    refusals: BTreeMap<u32, (SimTime, SimTime)>,
 }
 
 impl Commits {
@@ -29,37 +42,53 @@ impl Commits {
         self.appended_at.get_or_insert(now);
     }
 
-    /// Records that a valid batch has failed. Failures before `ready_at` are not the partition's fault.
-    #[cold]
-    pub(super) fn on_failure(&mut self, producer: u32, now: SimTime, ready_at: SimTime) {
-        let (first, last) = self.failures.entry(producer).or_insert((now, now));
-        if *first < self.committed_at.max(ready_at) {
-            *first = now;
+    /// Records the error of a batch. The partition has been healthy since `ready_at`.
+    pub(super) fn on_error(
+        &mut self,
+        producer: u32,
+        error: ProduceError,
+        now: SimTime,
+        ready_at: SimTime,
+    ) {
+        if !error.is_retriable() {
+            return;
         }
-        *last = now;
+        self.failed_at = now;
+        let is_response = !matches!(
+            error,
+            ProduceError::RequestTimedOut | ProduceError::NetworkException
+        );
+        if is_response {
+            let (first, last) = self.refusals.entry(producer).or_insert((now, now));
+            if *first < self.committed_at.max(ready_at) {
+                *first = now;
+            }
+            *last = now;
+        }
     }
 
-    /// Returns the longest time after `ready_at` and the last commit in which records waited, or kept failing.
-    ///
-    /// The run ends at `end`. The oldest pending record was due at `pending_since`. `has_uncommitted` says whether the
-    /// leader's high watermark is below its log end offset.
-    pub(super) fn stall(
+    /// The partition has been healthy since `ready_at`, and the run ends at `end`. The oldest pending record was due at
+    /// `pending_since`. `has_uncommitted` says whether the leader's high watermark is below its log end offset.
+    pub(super) fn finish(
         &self,
         ready_at: SimTime,
         end: SimTime,
         pending_since: Option<SimTime>,
         has_uncommitted: bool,
-    ) -> SimDuration {
-        let start = self.committed_at.max(ready_at);
-        let uncommitted_since = has_uncommitted.then(|| self.appended_at.unwrap_or(start));
-        let waits = pending_since
-            .into_iter()
-            .chain(uncommitted_since)
-            .map(|since| (since, end));
-        let periods = waits.chain(self.failures.values().copied());
-        periods
-            .map(|(from, until)| until - from.max(start))
-            .max()
-            .unwrap_or_default()
+    ) -> Uncommitted {
+        let appended_at = has_uncommitted.then(|| self.appended_at.unwrap_or(self.committed_at));
+        let periods = self
+            .refusals
+            .values()
+            .copied()
+            .chain(appended_at.map(|at| (at, end)));
+        let stalls = periods.map(|(from, until)| until - from.max(self.committed_at).max(ready_at));
+        let is_late = |since: SimTime| end - since.max(self.committed_at) > DELAY_THRESHOLD;
+        Uncommitted {
+            stall: stalls.max().unwrap_or_default(),
+            is_waiting: self.failed_at > self.committed_at
+                || pending_since.is_some_and(is_late)
+                || appended_at.is_some_and(is_late),
+        }
     }
 }

@@ -6,7 +6,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Cause, DELAY_THRESHOLD, Evaluation, Status};
+use super::commits::Uncommitted;
+use super::{Cause, Evaluation, Status};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::profile::Defect;
 
@@ -27,7 +28,7 @@ pub enum Recovery {
     CatchingUp,
     /// Not tested: a network card, disk or socket buffer was still the limit.
     AtCapacity,
-    /// Not tested: records were waiting for a commit, but not yet for the quiet time.
+    /// Not tested: the latest records got no commit, but no broker has stalled or refused them for the quiet time.
     AwaitingCommit,
     /// Every partition recovered.
     Held,
@@ -49,7 +50,7 @@ impl Recovery {
             Recovery::AtCapacity => {
                 NotPromised("a network card, disk or socket buffer is still the limit")
             }
-            Recovery::AwaitingCommit => NotPromised("records still wait for a commit"),
+            Recovery::AwaitingCommit => NotPromised("the latest records were not committed"),
             Recovery::Held => Held,
             Recovery::Violated => Violated(Cause::Unknown),
         })
@@ -217,12 +218,12 @@ impl RecoveryCheck {
     /// `quiet_time`, with no fault in that time. A full resource that its replicas need excuses a
     /// partition, unless it is offline or a known defect stalls it.
     ///
-    /// `stalls` has for each partition the time since [`Self::ready_at`] in which valid records got no commit.
+    /// `uncommitted` is indexed by partition. A stall of commits counts like being unhealthy.
     pub(crate) fn finish(
         &self,
         end: SimTime,
         quiet_time: SimDuration,
-        stalls: &[SimDuration],
+        uncommitted: &[Uncommitted],
     ) -> (Recovery, Vec<(usize, Cause)>) {
         let quiet_since = self.quiet_since();
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
@@ -231,7 +232,7 @@ impl RecoveryCheck {
         for (partition, health) in self.partitions.iter().enumerate() {
             let is_overdue = is_older(health.failing_since, quiet_time)
                 || is_older(health.reassigning_since, quiet_time)
-                || stalls[partition] >= quiet_time;
+                || uncommitted[partition].stall >= quiet_time;
             let is_excused = is_recent(health.at_capacity) && !health.status.is_offline;
             is_at_capacity |= is_excused
                 && (is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync());
@@ -255,7 +256,7 @@ impl RecoveryCheck {
             Some(_) if !unrecovered.is_empty() => Recovery::Violated,
             Some(_) if is_at_capacity => Recovery::AtCapacity,
             Some(_) if is_catching_up => Recovery::CatchingUp,
-            Some(_) if stalls.iter().any(|&it| it > DELAY_THRESHOLD) => Recovery::AwaitingCommit,
+            Some(_) if uncommitted.iter().any(|it| it.is_waiting) => Recovery::AwaitingCommit,
             Some(_) => Recovery::Held,
         };
         (recovery, unrecovered)

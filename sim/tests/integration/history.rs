@@ -651,8 +651,7 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
         script.checker.finish(at_ms(100_000)).recovery
     };
     let waits = |script: &mut Script, _| _ = script.send(0);
-    assert_eq!(recovery(&[39_000], &waits), Recovery::Violated);
-    assert_eq!(recovery(&[41_000], &waits), Recovery::AwaitingCommit);
+    assert_eq!(recovery(&[39_000], &waits), Recovery::AwaitingCommit);
     assert_eq!(recovery(&[99_900], &waits), Recovery::Held);
 
     let is_only_acknowledged = |script: &mut Script, term| _ = script.write(1, term, 0, &[1, 2, 3]);
@@ -667,6 +666,10 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
     assert_eq!(
         recovery(&[39_000], &is_only_acknowledged),
         Recovery::Violated
+    );
+    assert_eq!(
+        recovery(&[41_000], &is_only_acknowledged),
+        Recovery::AwaitingCommit
     );
     assert_eq!(recovery(&[39_000], &is_committed), Recovery::Held);
 
@@ -686,6 +689,11 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
         fails(ProduceError::MessageTooLarge),
     );
     assert_eq!(recovery(&[10_000, 90_000], &refused), Recovery::Violated);
-    assert_eq!(recovery(&[10_000], &refused), Recovery::Held);
+    assert_eq!(recovery(&[10_000], &refused), Recovery::AwaitingCommit);
+    let expires = fails(ProduceError::RequestTimedOut);
+    assert_eq!(
+        recovery(&[10_000, 90_000], &expires),
+        Recovery::AwaitingCommit
+    );
     assert_eq!(recovery(&[10_000, 90_000], &invalid), Recovery::Held);
 }

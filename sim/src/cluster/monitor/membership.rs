@@ -126,6 +126,23 @@ impl Membership {
         }
     }
 
+    /// Starts a run. Its first leader is established for each follower that has just fetched at the log end.
+    pub(super) fn initial(leader: &Leader) -> Self {
+        let mut membership = Membership::new(leader, SimTime::ZERO);
+        let (now, log_end) = (clock_ms(SimTime::ZERO), leader.log_end_offset());
+        for (follower, known) in membership.followers.iter_mut().zip(leader.followers()) {
+            if (known.log_end_offset, known.last_caught_up) == (log_end, now) {
+                follower.streak = Some(Streak {
+                    established_at: now,
+                    last_fetch: now,
+                    log_end,
+                    is_idle: true,
+                });
+            }
+        }
+        membership
+    }
+
     /// A violation of `g1` begins as one of `high-watermark-within-isr`, and has the same cause.
     pub(super) fn on_violation(&mut self, property: Property, cause: Cause) {
         if property == Property::HighWatermarkWithinIsr {
@@ -263,16 +280,16 @@ impl Monitor {
         let (partition, leader) = (replica.partition(), replica.state());
         let settings = &out.config.leader;
         let staying = staying(leader);
+        let may_have_old_rule = settings.rules.caught_up == CaughtUpRule::AtLogEnd
+            || out.config.profile.custom.is_some();
         for slot in std::mem::take(&mut self.partitions[partition].membership.must_stay).iter() {
-            // The old rule has timed the follower out, and no fetch has started at the log end. That is no guess, so
+            // For a lag time, no fetch has started at the log end, and no other has counted. That is no guess, so
             // the run need not be repeated with the fix.
             let at_log_end = self.partitions[partition].membership.followers[slot].at_log_end;
             let age = clock_ms(out.now) - at_log_end.max(leader.follower(slot).last_caught_up);
             let evaluation = if staying.contains(slot) {
                 Evaluation::Held
-            } else if settings.rules.caught_up == CaughtUpRule::AtLogEnd
-                && age > settings.lag.time_max
-            {
+            } else if may_have_old_rule && age > settings.lag.time_max {
                 Evaluation::Violated(Cause::MovingLogEnd)
             } else {
                 Evaluation::Violated(Cause::Unknown)

@@ -120,7 +120,7 @@ impl PartitionRecord {
         let mut record = PartitionRecord {
             behind_since: [SimTime::MAX; REPLICAS_MAX],
             progress: Progress::new(state, SimTime::ZERO),
-            membership: Membership::new(state, SimTime::ZERO),
+            membership: Membership::initial(state),
             epochs: [-1; REPLICAS_MAX],
             leader: Some(0),
             leader_epoch: leader.leader_epoch(),
