@@ -3,10 +3,12 @@
 //! The syntax is a subset of Rust's expressions, and `syn` parses it. A duration is a literal with a
 //! suffix, such as `500ms`. A rate is a number that is divided by `s`.
 
+use std::cell::RefCell;
 use std::ops::Range;
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
+use itertools::Itertools;
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
 use syn::{Expr, ExprCall, Lit, UnOp};
@@ -27,6 +29,15 @@ const NAMES_MAX: usize = 30;
 /// The names that an expression can use, each with its value. A name may be a call such as `fault("gc")`.
 pub(crate) type Names<Q> = Vec<(String, Expression<Q>)>;
 
+/// A part of an expression that compares two values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Comparison<Q> {
+    /// As it is written, on one line, such as `lag > records`.
+    pub text: String,
+    /// A constant if it reads no quantity.
+    pub expression: Expression<Q>,
+}
+
 /// Parses the string at `at` as an expression whose value has this `unit`.
 pub(crate) fn parse<Q: Quantity>(
     text: &str,
@@ -34,10 +45,25 @@ pub(crate) fn parse<Q: Quantity>(
     names: &Names<Q>,
     at: &Location,
 ) -> Result<Expression<Q>, Problem> {
-    let parser = Parser { text, names, at };
+    parse_with_comparisons(text, unit, names, at).map(|(expression, _)| expression)
+}
+
+/// As [`parse`], and also returns the comparisons in the text.
+pub(crate) fn parse_with_comparisons<Q: Quantity>(
+    text: &str,
+    unit: Unit,
+    names: &Names<Q>,
+    at: &Location,
+) -> Result<(Expression<Q>, Vec<Comparison<Q>>), Problem> {
+    let parser = Parser {
+        text,
+        names,
+        at,
+        comparisons: RefCell::default(),
+    };
     let syntax = parser.syntax()?;
     match parser.convert(&syntax)? {
-        (expression, found) if found == unit => Ok(expression),
+        (expression, found) if found == unit => Ok((expression, parser.comparisons.take())),
         (_, found) => {
             let example = match unit {
                 Unit::Time => "5s or lag_time_max / 2",
@@ -53,6 +79,7 @@ struct Parser<'a, Q> {
     text: &'a str,
     names: &'a Names<Q>,
     at: &'a Location,
+    comparisons: RefCell<Vec<Comparison<Q>>>,
 }
 
 type Typed<Q> = (Expression<Q>, Unit);
@@ -143,7 +170,18 @@ impl<Q: Quantity> Parser<'_, Q> {
                 Ok(Operator::Divide) if self.is_per_second(&binary.right) => {
                     self.rate(&binary.left)
                 }
-                Ok(operator) => self.binary(operator, [&binary.left, &binary.right], &binary.op),
+                Ok(operator) => {
+                    let (expression, unit) =
+                        self.binary(operator, [&binary.left, &binary.right], &binary.op)?;
+                    if unit == Unit::Condition && !matches!(operator, Operator::And | Operator::Or)
+                    {
+                        self.comparisons.borrow_mut().push(Comparison {
+                            text: self.text_of(syntax).split_whitespace().join(" "),
+                            expression: expression.clone(),
+                        });
+                    }
+                    Ok((expression, unit))
+                }
                 Err(_) => Err(self.unsupported(range_of(&binary.op))),
             },
             Expr::Unary(unary) => match (&unary.op, self.convert(&unary.expr)?) {

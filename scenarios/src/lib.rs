@@ -46,6 +46,7 @@ pub use changes::{ByDefault, Changes, KeyValueError, key_value};
 pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownName};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, Status, Verdict};
+pub use expression::Comparison;
 pub use file_kind::FileKind;
 pub use layer::{Layer, LayerKind};
 pub use library::{LibraryEntry, library, library_groups, rule_library};

@@ -443,12 +443,11 @@ fn a_counterexample_of_a_lag_is_shown_but_cannot_be_saved() {
 fn a_release_selects_the_profile_of_each_model() {
     for (model, release, profile) in [
         ("cluster", "kafka-3.9.1-zk", "kafka-3.9-zk"),
-        ("isr", "kafka-2.0.0", "post-4485"),
-        ("isr", "kafka-2.0.1", "epoch-start"),
+        ("isr", "kafka-3.9.1", "kafka-3.9"),
         (
             "isr --rule hybrid",
             "kafka-0.10.1.1+hybrid",
-            "pre-4485+hybrid",
+            "kafka-0.10.1+hybrid",
         ),
         ("replication", "kafka-1.1.1", "kip-101"),
         ("timestamps", "kafka-3.9.1", "kafka-3.6"),

@@ -51,10 +51,21 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
     }
     for (rule, expected) in [
         ("joins = 'false'", "rejoins-isr"),
-        ("leaves = 'false'", "leaves-isr"),
+        ("leaves = 'false'", "commits-resume leaves-isr"),
+        ("high.watermark.waits = 'true'", "commits-resume"),
+        (
+            "high.watermark.waits = 'base || offset >= 0'",
+            "commits-resume",
+        ),
         // This only goes wrong after an election.
-        ("leaves = 'base && offset >= 0'", "leaves-isr"),
-        ("leaves = 'base && offset != hw'", "leaves-isr"),
+        (
+            "leaves = 'base && offset >= 0'",
+            "commits-resume leaves-isr",
+        ),
+        (
+            "leaves = 'base && offset != hw'",
+            "commits-resume leaves-isr",
+        ),
         (
             "high.watermark.waits = 'false'\njoins = 'true'",
             "g1 has-committed",
@@ -270,4 +281,74 @@ fn a_rule_runs_on_top_of_the_profile() {
     lab.run_line("isrlab replay run.toml --no-files")
         .code(0)
         .out_has("pre-4485+same");
+}
+
+#[test]
+fn only_a_rule_that_reads_the_minimum_may_stop_commits_below_it() {
+    let lab = Lab::new();
+    let line = format!(
+        "{PATIENT} --rule mine.toml --start established --behaviour any --lag 2 --set min.insync.replicas=2 --property commits-resume"
+    );
+    for (waits, code) in [
+        ("base || isr_size < min_isr", 0),
+        ("base || isr_size <= min_isr", 1),
+        ("true", 1),
+    ] {
+        lab.write("mine.toml", format!("high.watermark.waits = '{waits}'"));
+        let got = lab.run_line(&line).code(code);
+        assert_eq!(got.out.contains("mine can stop commits forever"), code == 1);
+    }
+}
+
+#[test]
+fn a_version_has_its_own_rule_and_lag_time() {
+    let lab = Lab::new();
+    let line =
+        format!("{PATIENT} {ESTABLISHED} --followers 1 --profile kafka-2.0.1 --profile kafka-4.4");
+    (lab.run_line(&line).code(0))
+        .out_has("epoch-start")
+        .out_has("For kafka-2.0.1: The lag time is 10 s.")
+        .out_has("For kafka-4.4: The lag time is 30 s.");
+    lab.write("soon.toml", "[[invariant]]\nname = 'leaves-soon'\npremise = 'in_isr && lag > 0 && since_caught_up > 5s'\n\
+         condition = '!in_isr'\nwithin = '20s'");
+    for (options, code, failed) in [
+        ("kafka-4.4", 1, "leaves-soon"),
+        ("kafka-4.4 --rule equal-leo", 1, "leaves-soon"),
+        ("kafka-4.4 --set replica.lag.time.max.ms=10s", 0, ""),
+        ("kafka-2.1", 0, ""),
+    ] {
+        let options = format!(
+            "--start established --behaviour any --invariants soon.toml --profile {options}"
+        );
+        assert_eq!(
+            failures(&lab, &options),
+            (code, failed.to_owned()),
+            "{options}"
+        );
+    }
+}
+
+#[test]
+fn a_comparison_with_one_value_is_not_tested() {
+    let lab = Lab::new();
+    let line = format!("{PATIENT} --followers 1 --rule");
+    for (rule, named) in [
+        (
+            "high.watermark.waits = 'base && isr_size <= 3'",
+            "\"isr_size <= 3\" in high.watermark.waits of mine (always true)",
+        ),
+        (
+            "joins = 'base || limit > 1'\nparameters.limit = 0",
+            "\"limit > 1\" in joins of mine (always false)",
+        ),
+    ] {
+        lab.write("mine.toml", rule);
+        for (strict, code) in [("", 0), ("--strict", 3)] {
+            lab.run_line(&format!("{line} mine.toml {strict}"))
+                .code(code)
+                .out_has(named);
+        }
+    }
+    // Some of its comparisons are false only after an election, or with limited reads.
+    lab.run_line(&format!("{line} equal-leo --strict")).code(0);
 }

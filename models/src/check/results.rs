@@ -49,7 +49,7 @@ pub struct Results {
     pub reports: Vec<Report>,
     /// Actions that were never taken and premises that were never true, one sentence each.
     pub unexercised: Vec<String>,
-    /// The properties and actions that no search has tested.
+    /// The properties, actions and comparisons of the user's rules that no search has tested.
     pub untested: Vec<String>,
     /// See [`Request::gate`].
     #[serde(skip)]
@@ -246,7 +246,7 @@ impl Results {
                 || sentence.kind == PropertyKind::Guarantee && self.gate.allows(&violation);
         }
         self.selected = self.select(&request.properties);
-        self.untested = self.untested();
+        self.untested.splice(..0, self.untested());
         for report in &self.reports {
             self.unexercised.extend(
                 report

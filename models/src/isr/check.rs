@@ -11,6 +11,7 @@ use itertools::Itertools;
 use super::bound::{Bound, exact_bound};
 use super::budget::Budget;
 use super::counter::Counter;
+use super::coverage::RuleCoverage;
 use super::graph::Graph;
 use super::model::IsrModel;
 use super::scenario::scenario;
@@ -33,7 +34,7 @@ const OWN_TIMEOUT: Duration = Duration::from_secs(60);
 const EXPECTED: &str = include_str!("../../expected/isr.csv");
 
 const PROFILE: &str = "\
-Check only this profile, or that of a release such as kafka-3.9.1; repeatable \
+Check only this profile, or the rule and the lag time of a release such as kafka-3.9.1; repeatable \
 [default: pre-4485, proposed-4485, post-4485 and equal-leo; equal-leo with --invariants]";
 
 const RULE: &str = "\
@@ -44,7 +45,7 @@ const INVARIANTS: &str = "\
 Also check the invariants in this file, as guarantees; repeatable. `faults` is the number of followers that may stop fetching";
 
 const SET: &str = "\
-Change replica.lag.time.max.ms (default 10s). For your own rule or invariants also rule.PARAMETER, rule.NAME.PARAMETER or \
+Change replica.lag.time.max.ms (default 10s, or that of the release). For your own rule or invariants also rule.PARAMETER, rule.NAME.PARAMETER or \
 min.insync.replicas (default 2 if an expression reads it); repeatable";
 
 const BEHAVIOUR: &str = "\
@@ -61,7 +62,7 @@ pub static CHECK: Check = Check {
             || IsrProfile::ALL.map(IsrProfile::name).to_vec(),
             PROFILE,
         )
-        .covering(|profile| Some(profile.isr_profile.name())),
+        .covering(|profile| Some(profile.base_name())),
         Parameter::names("rule", Vec::new, RULE)
             .any_text("FILE")
             .selects_subject(),
@@ -88,7 +89,7 @@ pub static CHECK: Check = Check {
         ),
         Parameter::optional(
             "lag",
-            "Number of ticks in replica.lag.time.max.ms. If it does not divide the default of 10 s, a tick is 1 s [default: 4, or what your own durations need]",
+            "Number of ticks in replica.lag.time.max.ms. If it does not divide its default, a tick is 1 s [default: 4, or what your own durations need]",
         ),
         Parameter::optional(
             "period",
@@ -157,14 +158,16 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let mut counters = Counter::ALL.to_vec();
     let has_reads = values.is_given("reads");
     counters.retain(|&it| {
-        let is_default = (!it.is_optional() || values.is_given("all"))
-            && !(has_reads && it == Counter::G1Strict);
+        let is_default =
+            (!it.is_optional() || values.is_given("all")) && !(has_reads && it.needs_full_reads());
         is_default
             || request.gate.requires(it.name())
             || request.properties.iter().any(|name| name == it.name())
     });
     let own_timeout =
         (limits.timeout.is_none() && limits.max_states.is_none()).then_some(OWN_TIMEOUT);
+    let rules = values.definitions.rules.iter();
+    let coverage = Vec::from_iter(rules.map(|(_, own)| RuleCoverage::new(own)));
     let started = Instant::now();
     // The user's own searches come first, and the small ones among them, so that no other uses up their time.
     let mut order = Vec::from_iter(settings.iter().enumerate());
@@ -198,7 +201,12 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
             }
             (
                 index,
-                analyse(setting, &counters, &Budget::new(&limits, Some(states))),
+                analyse(
+                    setting,
+                    &counters,
+                    &coverage,
+                    &Budget::new(&limits, Some(states)),
+                ),
             )
         },
         |(_, searched)| searched.as_ref().ok().map(|(report, _)| report),
@@ -230,8 +238,13 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         .collect();
     let built_in = settings.iter().filter(|it| it.own_rule().is_none());
     results.origins = built_in
-        .map(|it| (it.isr_profile.name(), summary::origin(it.isr_profile)))
+        .map(|it| (it.base_name, summary::origin(it)))
         .collect();
+    if results.reports.iter().all(Report::is_complete) {
+        results
+            .untested
+            .extend(coverage.iter().flat_map(RuleCoverage::untested));
+    }
     results.summary = summary::warnings(&settings, results, own_timeout);
     results.searched = summary::scope(&settings);
     Ok(())
@@ -245,13 +258,17 @@ fn is_documented(profile: &str, property: &str) -> bool {
         .any(|row| row.starts_with(&start) && row.contains(&result))
 }
 
-/// Returns the bound of each counter, for the follower with the largest one.
+/// Returns the bound of each counter, for the follower with the largest one. Adds the search to `coverage`.
 fn bounds(
     setting: &Setting,
     counters: &[Counter],
+    coverage: &[RuleCoverage],
     budget: &Budget<'_>,
 ) -> Result<Vec<(Counter, Bound)>, StopReason> {
     let graph = Graph::explore(setting, budget)?;
+    for rule in coverage {
+        rule.add(&graph, budget)?;
+    }
     let bound = |counter: &Counter| {
         let bounds = counter
             .for_each_follower(setting)
@@ -268,6 +285,7 @@ fn bounds(
 fn analyse(
     setting: &Setting,
     counters: &[Counter],
+    coverage: &[RuleCoverage],
     budget: &Budget<'_>,
 ) -> Result<(Report, Vec<Finding>), Mismatch> {
     let unknown = |counter| Finding {
@@ -277,7 +295,7 @@ fn analyse(
         bound: None,
         witness: None,
     };
-    let bounds = match bounds(setting, counters, budget) {
+    let bounds = match bounds(setting, counters, coverage, budget) {
         Ok(bounds) => bounds,
         Err(reason) => {
             let report = Report {

@@ -31,6 +31,12 @@ pub enum Counter {
     G1,
     /// Consecutive ticks that it is in the ISR, lacks records and does not fetch.
     LeavesIsr,
+    /// Consecutive ticks with an append in which the high watermark stands still, and no follower
+    /// that may hold it back fetches. It is about both followers.
+    ///
+    /// After a few fetches a follower is past a high watermark that stands still. So fetches cannot
+    /// hide a stall without end.
+    CommitsResume,
     /// Consecutive ticks outside the ISR, after the fetch from which it keeps up.
     RejoinsIsr,
     /// The number of its removals after that fetch.
@@ -77,12 +83,13 @@ impl Update {
 
 impl Counter {
     /// The built-in counters, in the order of the results.
-    pub const ALL: [Counter; 14] = [
+    pub const ALL: [Counter; 15] = [
         StaysInIsr,
         HasCommitted,
         Monotone,
         G1,
         LeavesIsr,
+        CommitsResume,
         RejoinsIsr,
         NoFlapping,
         G1Strict,
@@ -97,6 +104,12 @@ impl Counter {
     /// Whether a check only has it with `--all`, or if an option names it.
     pub(super) fn is_optional(self) -> bool {
         matches!(self, NoInstantRejoin | LagDrains | CommitsAlone)
+    }
+
+    /// Whether it needs fetches that read to the log end. With limited reads, the state lacks the age
+    /// of unread records, and a stopped follower also stops the producer.
+    pub(super) fn needs_full_reads(self) -> bool {
+        matches!(self, G1Strict | CommitsResume)
     }
 
     /// Returns the user's invariant in a setting, for the first follower.
@@ -169,6 +182,11 @@ impl Counter {
                 "a member that stops fetching and lacks records leaves within a bounded time",
                 "broker 2 may stop fetching, is in the ISR and lacks records",
             ),
+            CommitsResume => guarantee(
+                "commits-resume",
+                "while appends continue, a stopped follower delays commits only for a bounded time",
+                "a tick with an append ends, and the ISR has enough members",
+            ),
             RejoinsIsr => guarantee(
                 "rejoins-isr",
                 "a follower that keeps up again returns within a bounded time",
@@ -222,7 +240,7 @@ impl Counter {
     pub(crate) fn limit(self, setting: &Setting) -> Option<u16> {
         match self {
             G1 | G1Strict => Some(setting.lag.into()),
-            LeavesIsr | RejoinsIsr | NoFlapping | LagDrains | CommitsAlone => None,
+            LeavesIsr | CommitsResume | RejoinsIsr | NoFlapping | LagDrains | CommitsAlone => None,
             StaysInIsr | HasCommitted | Monotone | G2 | G2AtRemoval | NewLeader
             | NoInstantRejoin => Some(0),
             Own(_) => setting.own_invariant().map(|own| own.limit),
@@ -235,7 +253,7 @@ impl Counter {
             Some(own) => own.invariant.within.is_some(),
             _ => matches!(
                 self,
-                G1 | G1Strict | LeavesIsr | RejoinsIsr | LagDrains | CommitsAlone
+                G1 | G1Strict | LeavesIsr | CommitsResume | RejoinsIsr | LagDrains | CommitsAlone
             ),
         }
     }
@@ -245,14 +263,15 @@ impl Counter {
         let established = setting.start == Start::Established;
         let may_stop = setting.behaviour != Behaviour::Diligent;
         match self {
+            _ if self.needs_full_reads() && setting.reads.is_some() => false,
             HasCommitted | Monotone | G1 | Own(..) => true,
             StaysInIsr => setting.behaviour == Behaviour::Diligent && established,
             NewLeader => setting.behaviour == Behaviour::Diligent && !established,
             RejoinsIsr | NoFlapping | LagDrains => setting.behaviour == Behaviour::Returning,
-            LeavesIsr | G2 | NoInstantRejoin | CommitsAlone => may_stop,
+            LeavesIsr | CommitsResume | G2 | NoInstantRejoin | CommitsAlone => may_stop,
             G2AtRemoval => may_stop && established,
-            // The state lacks the age of records from before an election, and of those that a limited read leaves.
-            G1Strict => may_stop && established && setting.reads.is_none(),
+            // The state lacks the age of records from before an election.
+            G1Strict => may_stop && established,
         }
     }
 
@@ -302,6 +321,22 @@ impl Counter {
                 let fetched = matches!(action, Action::Fetch(1) | Action::Return(1));
                 let premise = is_behind && !follower.diligent;
                 (ticks_while(premise && !fetched), premise)
+            }
+            CommitsResume => {
+                let is_interrupted = match action {
+                    Action::Tick => !before.appended,
+                    Action::Fetch(slot) | Action::Return(slot) => {
+                        before.followers[usize::from(slot) - 1].known_leo >= before.high_watermark
+                    }
+                    Action::Append(_) | Action::Check => false,
+                };
+                let must_commit =
+                    !is_interrupted && after.isr.count_ones() >= setting.members_to_commit();
+                let is_stalled = after.high_watermark > 0 && !effect.committed;
+                (
+                    ticks_while(must_commit && is_stalled),
+                    must_commit && is_tick,
+                )
             }
             G1Strict => (ticks_while(is_behind), in_isr),
             RejoinsIsr => {

@@ -9,7 +9,7 @@ use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::protocol::membership::{IsrRule, LagLimits, RuleQuantity};
-use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
+use isrlab_sim::protocol::{Profile, TimeMs};
 use itertools::Itertools;
 
 use super::analysis::{Analysis, Compared, Threshold};
@@ -118,7 +118,7 @@ impl Hash for Custom {
 impl Custom {
     /// Analyses `base` with `rule` on top of it, and with at most one invariant.
     pub(super) fn new(
-        base: IsrProfile,
+        base: &Profile,
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&Invariant>,
         values: &Values,
@@ -126,9 +126,9 @@ impl Custom {
         let definitions = &values.definitions;
         let own = rule.map(|(_, own)| own);
         let profile = match own {
-            Some(own) if own.rule.base() == base => own.alone(),
-            Some(own) => own.on(&Profile::of_isr(base)),
-            None => Profile::of_isr(base),
+            Some(own) if own.rule.base().name() == base.name() => own.alone(),
+            Some(own) => own.on(base),
+            None => base.clone(),
         };
         let settings = &definitions.settings;
         let defaults = profile.defaults;
@@ -145,7 +145,7 @@ impl Custom {
         };
 
         let mut analysis = Analysis::new(limits);
-        analysis.add_rule(base, own.map(|own| &*own.rule))?;
+        analysis.add_rule(base.isr_profile, own.map(|own| &*own.rule))?;
         invariant.map_or(Ok(()), |invariant| analysis.add_invariant(invariant))?;
         let (times, records): (Vec<_>, Vec<_>) = analysis
             .thresholds

@@ -21,6 +21,7 @@ mod bound;
 mod budget;
 mod check;
 mod counter;
+mod coverage;
 mod custom;
 mod cycle;
 mod graph;

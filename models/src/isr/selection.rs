@@ -37,31 +37,38 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
 /// Returns the profiles to check, each with the index of the user's rule on top of it.
 ///
 /// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
-fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, CheckError> {
+fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
     let definitions = &values.definitions;
     let names = values.names("profile");
-    let mut built_in = if !names.is_empty() || values.is_given("all") {
-        values.chosen("profile", &IsrProfile::ALL, IsrProfile::name)
+    let mut built_in = if !names.is_empty() {
+        Profile::all()
+            .filter(|it| names.contains(&it.name()))
+            .collect()
+    } else if values.is_given("all") {
+        IsrProfile::ALL.map(Profile::of_isr).to_vec()
     } else if definitions.invariants.is_empty() {
-        vec![Pre4485, Proposed4485, Post4485, EqualLeo]
+        [Pre4485, Proposed4485, Post4485, EqualLeo]
+            .map(Profile::of_isr)
+            .to_vec()
     } else {
-        vec![EqualLeo]
+        vec![Profile::of_isr(EqualLeo)]
     };
-    let names_a_rule = names.iter().any(|it| it.parse::<IsrProfile>().is_err());
+    let names_a_rule = names.iter().any(|it| it.parse::<Profile>().is_err());
     let mut with_rules = Vec::new();
     for (index, (table, own)) in definitions.rules.iter().enumerate() {
         let rule = table.name();
-        let bases = IsrProfile::ALL.into_iter().filter(|&base| {
-            base == own.rule.base() && (names.is_empty() || names.contains(&rule))
+        let bases = Vec::from_iter(Profile::all().filter(|base| {
+            let base = base.name();
+            base == own.rule.base().name() && (names.is_empty() || names.contains(&rule))
                 || names.contains(&&*format!("{base}+{rule}"))
-                || !names_a_rule && names.contains(&base.name())
-        });
-        if bases.clone().next().is_none() {
+                || !names_a_rule && names.contains(&base)
+        }));
+        if bases.is_empty() {
             return Err(CheckError::Invalid(format!(
                 "no --profile names the rule {rule}; add --profile {rule}"
             )));
         }
-        with_rules.extend(bases.map(|base| (base, Some(index))));
+        with_rules.extend(bases.into_iter().map(|base| (base, Some(index))));
     }
     if definitions.has_rules() && !names_a_rule {
         built_in.clear();
@@ -77,17 +84,17 @@ fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, CheckEr
 fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let definitions = &values.definitions;
     let mut defaults = Vec::new();
-    for (isr_profile, rule) in profiles(values)? {
+    for (base, rule) in profiles(values)? {
         let rule = rule.map(|index| &definitions.rules[index]);
         let shared = definitions.invariants.iter().map(|it| &it.1);
         let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
         let mut names = [&Counter::ALL.map(Counter::name)[..], &[ALLOW_ALL]].concat();
         for invariant in [None].into_iter().chain(invariants.map(Some)) {
             if rule.is_none() && invariant.is_none() {
-                defaults.push(built_in(isr_profile, values)?);
+                defaults.push(built_in(&base, values)?);
                 continue;
             }
-            let custom = Custom::new(isr_profile, rule, invariant, values)?;
+            let custom = Custom::new(&base, rule, invariant, values)?;
             names.extend(invariant.map(|it| &*it.name));
             defaults.push(Setting {
                 tick_ms: custom.tick_ms,
@@ -96,7 +103,8 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
                 // No expression can tell a larger append from this one.
                 writes: custom.abstraction.far(),
                 custom: Some(Arc::new(custom)),
-                ..Setting::of(isr_profile)
+                base_name: base.base_name(),
+                ..Setting::of(base.isr_profile)
             });
         }
         if let Some(name) = names.into_iter().duplicates().next() {
@@ -109,7 +117,8 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
 }
 
 /// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
-fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, CheckError> {
+fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
+    let isr_profile = profile.isr_profile;
     let setting = Setting::of(isr_profile);
     let lag = values.optional("lag").unwrap_or(setting.lag);
     in_range("lag", lag, 1..=MAX_TICKS.into())?;
@@ -120,12 +129,7 @@ fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, CheckEr
         )));
     }
     let given = values.definitions.lag_time_ms();
-    let lag_ms = given.unwrap_or(
-        Profile::of_isr(isr_profile)
-            .defaults
-            .replica_lag_time_max
-            .as_millis() as i64,
-    );
+    let lag_ms = given.unwrap_or(profile.defaults.replica_lag_time_max.as_millis() as i64);
     let tick_ms = match (lag_ms % i64::from(lag), given) {
         (0, _) => lag_ms / i64::from(lag),
         (_, None) => 1_000,
@@ -137,6 +141,7 @@ fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, CheckEr
     };
     Ok(Setting {
         tick_ms,
+        base_name: profile.base_name(),
         ..setting.with_lag(lag)
     })
 }

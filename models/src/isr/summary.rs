@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::invariant::StateQuantity;
-use isrlab_sim::protocol::IsrProfile::{self, *};
+use isrlab_sim::protocol::IsrProfile::*;
 use itertools::Itertools;
 
 use super::counter::Counter;
@@ -13,9 +13,10 @@ use crate::check::Results;
 use crate::check::summary::{enforced, passing, profiles_with};
 use crate::text::{counted, listed};
 
-/// Returns the Kafka versions with a rule, short enough for the title of a column.
-pub(super) fn origin(isr_profile: IsrProfile) -> &'static str {
-    match isr_profile {
+/// Returns the Kafka versions with a rule, or the rule of a version, short enough for the title of a column.
+pub(super) fn origin(setting: &Setting) -> &'static str {
+    match setting.isr_profile {
+        rule if rule.name() != setting.base_name => rule.name(),
         MaxMessages => "up to 0.8.2",
         Pre4485 => "0.9–0.10.1",
         Proposed4485 => "the ticket",
@@ -70,6 +71,7 @@ fn failures(results: &Results, rule: &str) -> String {
         {
             Some(Counter::StaysInIsr) => "remove a follower that keeps up".to_owned(),
             Some(Counter::LeavesIsr) => "keep a stopped follower in the ISR forever".to_owned(),
+            Some(Counter::CommitsResume) => "stop commits forever".to_owned(),
             Some(Counter::RejoinsIsr) => {
                 "keep a recovered follower out of the ISR forever".to_owned()
             }
@@ -215,12 +217,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
             .is_some_and(|it| it.reads(quantity.name()))
     };
     let leader = setting.leader();
-    let rule = setting.custom.as_deref().and_then(|it| it.rule.as_ref());
-    let sets_waits = rule.is_some_and(|(table, _)| table.high_watermark_waits.is_some());
     let notes = [
-        sets_waits.then(|| {
-            "No guarantee requires commits, so high.watermark.waits may block writes forever.".to_owned()
-        }),
         setting.reads.map(|it| {
             format!(
                 "The producer waits while a follower lacks {}.",

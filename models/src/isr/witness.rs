@@ -123,6 +123,9 @@ impl Witness {
             Counter::LeavesIsr => format!(
                 "broker 2 is in the ISR, and has lacked records without fetching for {time}"
             ),
+            Counter::CommitsResume => {
+                format!("the high watermark has stood still for {time}, although appends continue")
+            }
             Counter::RejoinsIsr => format!("broker 2 has kept up outside the ISR for {time}"),
             Counter::NoFlapping => format!(
                 "broker 2 has had {} while it kept up",

@@ -46,8 +46,9 @@ fn formula(setting: &Setting, counter: Counter) -> Option<u16> {
         // Of two followers, one can join with an old caught-up time while the other holds the high watermark back.
         Counter::NewLeader if rule == MaxMessages => return None,
         Counter::NewLeader => (removable || !resets_members || setting.followers == 2).into(),
+        Counter::CommitsResume if rule == MaxMessages => return None,
         // The first check after the lag time removes it.
-        Counter::LeavesIsr | Counter::G1Strict => lag + period,
+        Counter::LeavesIsr | Counter::CommitsResume | Counter::G1Strict => lag + period,
         // The high watermark waits for it from its second fetch on, so it joins at its third.
         Counter::RejoinsIsr if merged && !removable => 2 * gap,
         Counter::RejoinsIsr => UNBOUNDED,

@@ -16,7 +16,7 @@ use itertools::Itertools;
 use super::claim_name;
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::expression::{Names, parse};
+use crate::expression::{Comparison, Names, parse, parse_with_comparisons};
 use crate::file::{self, PROFILE_NAMES, Parameter, ProfileName};
 use crate::suggest::{did_you_mean, excerpt};
 
@@ -25,6 +25,8 @@ use crate::suggest::{did_you_mean, excerpt};
 pub struct OwnRule {
     /// The profiles with this rule share it.
     pub rule: Arc<ExpressionRule>,
+    /// The comparisons that are written in its clauses.
+    pub comparisons: Vec<(Clause, Comparison<RuleQuantity>)>,
     /// The invariants for the runs with this rule.
     pub invariants: Vec<Invariant>,
 }
@@ -98,13 +100,15 @@ pub(crate) fn rule(
 
 fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result<OwnRule, Problem> {
     let mut clauses = [const { None }; Clause::ALL.len()];
+    let mut comparisons = Vec::new();
     for (clause, parsed) in Clause::ALL.into_iter().zip(&mut clauses) {
         let (Some(text), at) = (table.clause(clause), at.entry(clause.name())) else {
             continue;
         };
         let quantities = RuleQuantity::ALL.into_iter().filter(|&it| clause.has(it));
         let names = names(&table.parameters, quantities.map(|it| (it.to_string(), it)));
-        let expression = parse(text, clause.unit(), &names, at)?;
+        let (expression, written) = parse_with_comparisons(text, clause.unit(), &names, at)?;
+        comparisons.extend(written.into_iter().map(|it| (clause, it)));
         if let Expression::Constant(..1, Unit::Time) = expression {
             return Err(at.problem("is not above 0").accepted("1ms or longer"));
         }
@@ -113,6 +117,7 @@ fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result
     let base = table.base.unwrap_or(IsrProfile::EqualLeo);
     Ok(OwnRule {
         rule: Arc::new(ExpressionRule::new(table.name().to_owned(), base, clauses)),
+        comparisons,
         invariants: invariants(&table.invariants, at, &table.parameters, faults)?,
     })
 }

@@ -116,34 +116,37 @@ impl ExpressionRule {
     #[inline]
     fn decide(&self, clause: Clause, follower: &FollowerView, base: bool) -> bool {
         self.clause(clause).map_or(base, |condition| {
-            condition.holds(&|quantity| value_of(quantity, follower, base))
+            condition.holds(&|quantity| quantity.value(follower, base))
         })
     }
 }
 
-#[inline]
-fn value_of(quantity: RuleQuantity, follower: &FollowerView, base: bool) -> i64 {
-    match quantity {
-        RuleQuantity::Offset => follower.offset,
-        RuleQuantity::PreviousOffset => follower.previous_offset,
-        RuleQuantity::PendingOffset => follower.pending_offset,
-        RuleQuantity::Leo => follower.leo,
-        RuleQuantity::PreviousLeo => follower.previous_leo,
-        RuleQuantity::HighWatermark => follower.high_watermark,
-        RuleQuantity::EpochStart => follower.epoch_start,
-        RuleQuantity::Lag => follower.lag(),
-        RuleQuantity::SinceCaughtUp => follower.since_caught_up.as_millis(),
-        RuleQuantity::SinceFetch => follower.since_fetch.as_millis(),
-        RuleQuantity::SinceIsrChange => follower.since_isr_change.as_millis(),
-        RuleQuantity::Timer => follower.timer.as_millis(),
-        RuleQuantity::CaughtUp => follower.caught_up.into(),
-        RuleQuantity::InIsr => follower.in_isr.into(),
-        RuleQuantity::IsrSize => follower.isr_size as i64,
-        RuleQuantity::MinIsr => follower.min_isr as i64,
-        RuleQuantity::Replicas => follower.replicas as i64,
-        RuleQuantity::LagTimeMax => follower.limits.time_max.as_millis(),
-        RuleQuantity::LagMessagesMax => follower.limits.messages_max,
-        RuleQuantity::Base => base.into(),
+impl RuleQuantity {
+    /// Returns its value in an expression. `base` is the decision of the built-in rule.
+    #[inline]
+    pub fn value(self, follower: &FollowerView, base: bool) -> i64 {
+        match self {
+            RuleQuantity::Offset => follower.offset,
+            RuleQuantity::PreviousOffset => follower.previous_offset,
+            RuleQuantity::PendingOffset => follower.pending_offset,
+            RuleQuantity::Leo => follower.leo,
+            RuleQuantity::PreviousLeo => follower.previous_leo,
+            RuleQuantity::HighWatermark => follower.high_watermark,
+            RuleQuantity::EpochStart => follower.epoch_start,
+            RuleQuantity::Lag => follower.lag(),
+            RuleQuantity::SinceCaughtUp => follower.since_caught_up.as_millis(),
+            RuleQuantity::SinceFetch => follower.since_fetch.as_millis(),
+            RuleQuantity::SinceIsrChange => follower.since_isr_change.as_millis(),
+            RuleQuantity::Timer => follower.timer.as_millis(),
+            RuleQuantity::CaughtUp => follower.caught_up.into(),
+            RuleQuantity::InIsr => follower.in_isr.into(),
+            RuleQuantity::IsrSize => follower.isr_size as i64,
+            RuleQuantity::MinIsr => follower.min_isr as i64,
+            RuleQuantity::Replicas => follower.replicas as i64,
+            RuleQuantity::LagTimeMax => follower.limits.time_max.as_millis(),
+            RuleQuantity::LagMessagesMax => follower.limits.messages_max,
+            RuleQuantity::Base => base.into(),
+        }
     }
 }
 

@@ -1,0 +1,122 @@
+//! Finds the comparisons of the user's rule that had only one value in all searches.
+//!
+//! The results say nothing about the other value. For example, `isr_size <= 3` is never false in a
+//! model with three replicas.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
+use isrlab_checker::StopReason;
+use isrlab_scenarios::OwnRule;
+use isrlab_sim::protocol::membership::{CaughtUp, Clause, FollowerView, IsrRule};
+use itertools::Itertools;
+
+use super::budget::Budget;
+use super::graph::Graph;
+use super::state::expand;
+use super::step::advance_with;
+
+/// Decides as the user's rule does. At each decision it records all comparisons of the clause.
+#[derive(Debug)]
+pub(super) struct RuleCoverage {
+    own: OwnRule,
+    /// For each of [`OwnRule::comparisons`]: whether it has been false, and whether it has been true.
+    seen: Vec<[AtomicBool; 2]>,
+}
+
+impl RuleCoverage {
+    pub(super) fn new(own: &OwnRule) -> Self {
+        RuleCoverage {
+            own: own.clone(),
+            seen: own.comparisons.iter().map(|_| Default::default()).collect(),
+        }
+    }
+
+    /// Repeats the steps of a graph, if its search checks the guarantees of this rule.
+    pub(super) fn add(&self, graph: &Graph, budget: &Budget<'_>) -> Result<(), StopReason> {
+        let setting = &graph.setting;
+        if setting.own_rule().map(IsrRule::name) != Some(self.name())
+            || setting.own_invariant().is_some()
+        {
+            return Ok(());
+        }
+        let leader = setting.leader().with_rule(Some(self));
+        let lacks_value = || self.seen.iter().flatten().any(|it| !it.load(Relaxed));
+        for (step, (from, edge)) in graph.all_edges().take_while(|_| lacks_value()).enumerate() {
+            budget.poll(step)?;
+            advance_with(
+                setting,
+                &leader,
+                &expand(setting, &graph.states[from]),
+                edge.action,
+            );
+        }
+        Ok(())
+    }
+
+    /// Names each comparison that has not had both values.
+    pub(super) fn untested(&self) -> impl Iterator<Item = String> {
+        let comparisons = self.own.comparisons.iter().zip(&self.seen);
+        let names = comparisons.filter_map(|((clause, comparison), seen)| {
+            let reason = match seen.each_ref().map(|it| it.load(Relaxed)) {
+                [true, true] => return None,
+                [true, false] => "always false",
+                [false, true] => "always true",
+                [false, false] => "never evaluated",
+            };
+            let (text, rule) = (&comparison.text, self.name());
+            Some(format!(
+                "comparison \"{text}\" in {clause} of {rule} ({reason})"
+            ))
+        });
+        names.unique()
+    }
+
+    fn record(&self, clause: Clause, follower: &FollowerView, base: bool) {
+        for ((written_in, comparison), seen) in self.own.comparisons.iter().zip(&self.seen) {
+            if *written_in == clause {
+                let holds = comparison.expression.holds(&|it| it.value(follower, base));
+                seen[usize::from(holds)].store(true, Relaxed);
+            }
+        }
+    }
+}
+
+impl IsrRule for RuleCoverage {
+    fn name(&self) -> &str {
+        self.own.rule.name()
+    }
+
+    fn caught_up(&self, follower: &FollowerView, base: CaughtUp) -> CaughtUp {
+        let decision = self.own.rule.caught_up(follower, base);
+        self.record(Clause::CaughtUpNow, follower, base == CaughtUp::Now);
+        if decision != CaughtUp::Now {
+            self.record(
+                Clause::CaughtUpAtPreviousFetch,
+                follower,
+                base == CaughtUp::AtPreviousFetch,
+            );
+        }
+        decision
+    }
+
+    fn restarts_timer(&self, follower: &FollowerView) -> bool {
+        self.record(Clause::TimerRestarts, follower, false);
+        self.own.rule.restarts_timer(follower)
+    }
+
+    fn joins(&self, follower: &FollowerView, base: bool) -> bool {
+        self.record(Clause::Joins, follower, base);
+        self.own.rule.joins(follower, base)
+    }
+
+    fn leaves(&self, follower: &FollowerView, base: bool) -> bool {
+        self.record(Clause::Leaves, follower, base);
+        self.own.rule.leaves(follower, base)
+    }
+
+    fn is_awaited(&self, follower: &FollowerView, base: bool) -> bool {
+        self.record(Clause::HighWatermarkWaits, follower, base);
+        self.own.rule.is_awaited(follower, base)
+    }
+}
