@@ -352,3 +352,19 @@ fn a_comparison_with_one_value_is_not_tested() {
     // Some of its comparisons are false only after an election, or with limited reads.
     lab.run_line(&format!("{line} equal-leo --strict")).code(0);
 }
+
+#[test]
+fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
+    let lab = Lab::new();
+    lab.write(
+        "mine.toml",
+        "high.watermark.waits = 'base || since_fetch <= 15s'",
+    );
+    let line =
+        format!("{PATIENT} --followers 1 --rule mine.toml --profile mine --profile equal-leo");
+    lab.run_line(&format!("{line} --strict"))
+        .code(0)
+        .out_has("high-watermark-advances");
+    lab.run_line(&format!("{line} --require high-watermark-advances"))
+        .code(3);
+}

@@ -235,6 +235,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         .unique()
         .chain(built_in)
         .map(|(counter, name, statement)| sentence(counter, name, statement, &findings))
+        .filter(|it| !it.results.is_empty())
         .collect();
     let built_in = settings.iter().filter(|it| it.own_rule().is_none());
     results.origins = built_in
@@ -462,7 +463,11 @@ fn sentence(counter: Counter, name: &str, statement: &str, findings: &[Finding])
             detail += "with 1 follower";
         }
         // An invariant in one rule's file does not apply to the others.
-        (worst.is_some() || !is_own).then(|| ProfileResult {
+        let is_expected = !is_own
+            && findings
+                .iter()
+                .any(|it| it.setting.profile_name() == profile && counter.is_promised(&it.setting));
+        (worst.is_some() || is_expected).then(|| ProfileResult {
             profile: profile.to_owned(),
             condition: None,
             cell: worst.map(|(index, _)| index),

@@ -10,6 +10,7 @@ use std::fmt;
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::invariant::StateQuantity;
+use isrlab_sim::properties::{Property, Subject};
 
 use self::Counter::*;
 use super::custom::OwnInvariant;
@@ -25,6 +26,8 @@ pub enum Counter {
     StaysInIsr,
     /// 1 if a step violates an [`Invariant`](super::Invariant).
     HasCommitted,
+    /// 1 if an append or an advancing fetch leaves the high watermark too low.
+    HighWatermarkAdvances,
     /// 1 if lag in records rises without an append, or lag in time rises faster than the clock.
     Monotone,
     /// Ticks since the real log end of this ISR member was at or above the high watermark.
@@ -83,9 +86,10 @@ impl Update {
 
 impl Counter {
     /// The built-in counters, in the order of the results.
-    pub const ALL: [Counter; 15] = [
+    pub const ALL: [Counter; 16] = [
         StaysInIsr,
         HasCommitted,
+        HighWatermarkAdvances,
         Monotone,
         G1,
         LeavesIsr,
@@ -156,27 +160,24 @@ impl Counter {
         const REMOVED: &str = "broker 2 is removed";
         const STEP: &str = "a step was taken";
         let (guarantee, probe) = (PropertyInfo::guarantee, PropertyInfo::probe);
+        let shared = |it: Property, premise| guarantee(it.name(), it.sentence(), premise);
         match self {
-            StaysInIsr => guarantee(
-                "stays-in-isr",
-                "an established leader never removes a follower that has always kept up",
-                KEEPS_UP,
-            ),
+            StaysInIsr => shared(Property::StaysInIsr, KEEPS_UP),
             HasCommitted => guarantee(
                 "has-committed",
                 "members have all committed records, none joins below the HW, and the HW never falls",
                 STEP,
+            ),
+            HighWatermarkAdvances => shared(
+                Property::HighWatermarkAdvances,
+                Property::HighWatermarkAdvances.premise(),
             ),
             Monotone => guarantee(
                 "monotone",
                 "lag in records only rises by appends, and lag in time only with the clock",
                 STEP,
             ),
-            G1 => guarantee(
-                "g1",
-                "a member's log end was at or above the high watermark within the last lag time",
-                IN_ISR,
-            ),
+            G1 => shared(Property::G1, IN_ISR),
             LeavesIsr => guarantee(
                 "leaves-isr",
                 "a member that stops fetching and lacks records leaves within a bounded time",
@@ -241,7 +242,13 @@ impl Counter {
         match self {
             G1 | G1Strict => Some(setting.lag.into()),
             LeavesIsr | CommitsResume | RejoinsIsr | NoFlapping | LagDrains | CommitsAlone => None,
-            StaysInIsr | HasCommitted | Monotone | G2 | G2AtRemoval | NewLeader
+            StaysInIsr
+            | HasCommitted
+            | HighWatermarkAdvances
+            | Monotone
+            | G2
+            | G2AtRemoval
+            | NewLeader
             | NoInstantRejoin => Some(0),
             Own(_) => setting.own_invariant().map(|own| own.limit),
         }
@@ -258,6 +265,16 @@ impl Counter {
         }
     }
 
+    /// Whether the results of a setting's rule should have the property.
+    pub(super) fn is_promised(self, setting: &Setting) -> bool {
+        match self {
+            HighWatermarkAdvances => {
+                Property::HighWatermarkAdvances.applies(&Subject::of(&setting.profile()))
+            }
+            _ => true,
+        }
+    }
+
     /// Whether a setting has the leader and the follower that the sentence is about.
     pub fn applies(self, setting: &Setting) -> bool {
         let established = setting.start == Start::Established;
@@ -265,6 +282,7 @@ impl Counter {
         match self {
             _ if self.needs_full_reads() && setting.reads.is_some() => false,
             HasCommitted | Monotone | G1 | Own(..) => true,
+            HighWatermarkAdvances => self.is_promised(setting),
             StaysInIsr => setting.behaviour == Behaviour::Diligent && established,
             NewLeader => setting.behaviour == Behaviour::Diligent && !established,
             RejoinsIsr | NoFlapping | LagDrains => setting.behaviour == Behaviour::Returning,
@@ -312,6 +330,10 @@ impl Counter {
         match self {
             StaysInIsr | NewLeader => (Set(effect.removed.into()), follower.diligent),
             HasCommitted => (Set(effect.violated.is_some().into()), true),
+            HighWatermarkAdvances => (
+                Set((effect.advances == Some(false)).into()),
+                effect.advances.is_some(),
+            ),
             Monotone => (Set(effect.lag_rose.into()), true),
             G1 => (
                 ticks_while(follower.actual_leo > after.high_watermark),

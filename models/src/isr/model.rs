@@ -38,7 +38,7 @@ pub(crate) struct MonitoredState {
     /// A counter stops growing when it is above its limits.
     values: [u16; Counter::ALL.len()],
     /// For each counter, a bit that says whether the step into this state met the premise.
-    observed: u16,
+    observed: u32,
 }
 
 impl MonitoredState {
@@ -238,7 +238,7 @@ impl Model for IsrModel {
             if update != Update::Increment || *value <= limit.exact.unwrap_or(limit.max) {
                 *value = update.apply(*value);
             }
-            next.observed |= u16::from(observed) << index;
+            next.observed |= u32::from(observed) << index;
         }
         Some(next)
     }

@@ -114,6 +114,9 @@ impl Witness {
                     violated.sentence()
                 )
             }
+            Counter::HighWatermarkAdvances => {
+                "the high watermark is below every replica that it may wait for".to_owned()
+            }
             Counter::Monotone => {
                 "a follower's lag has risen without an append, or faster than the clock".to_owned()
             }

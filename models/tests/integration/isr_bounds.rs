@@ -41,7 +41,10 @@ fn formula(setting: &Setting, counter: Counter) -> Option<u16> {
     };
     let resets_members = merged && setting.reset != NewLeaderReset::ForgetAll;
     Some(match counter {
-        Counter::HasCommitted | Counter::Monotone | Counter::G1 => 0,
+        Counter::HasCommitted
+        | Counter::HighWatermarkAdvances
+        | Counter::Monotone
+        | Counter::G1 => 0,
         Counter::StaysInIsr => removable.into(),
         // Of two followers, one can join with an old caught-up time while the other holds the high watermark back.
         Counter::NewLeader if rule == MaxMessages => return None,

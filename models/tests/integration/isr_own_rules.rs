@@ -68,7 +68,8 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
                 ..Setting::of(isr_profile)
             };
             assert!(own.custom.is_some());
-            let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &Counter::ALL));
+            let counters = Vec::from_iter(Counter::ALL.into_iter().filter(|it| it.applies(&own)));
+            let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &counters));
             assert_eq!(own_bounds, expected, "{own}");
         }
     }

@@ -38,3 +38,21 @@ fn every_case_behaves_like_kafka() {
     }
     assert!(wrong.is_empty(), "\n{wrong}");
 }
+
+/// Kafka 3.3 opens its ports before it is unfenced, and 4.4 after it.
+#[test]
+fn no_restarted_broker_serves_its_old_epoch_however_slowly_it_applies_metadata() {
+    let lines = include_str!("../cases/restarted-leader.toml").lines();
+    let lines = lines.map(|line| match line.split(" = ").next() {
+        Some("compare") => "compare = ['kafka-3.3', 'kafka-4.4']",
+        Some("fixed") => "",
+        Some("\"metadata.time\"") => "'metadata.time' = '2s'",
+        _ => line,
+    });
+    let scenario = Scenario::parse(&Vec::from_iter(lines).join("\n"), "slow").unwrap();
+    for profile in scenario.profiles() {
+        for seed in 1..=20 {
+            assert_eq!(unmet_expectations(&scenario, profile, seed), "");
+        }
+    }
+}
