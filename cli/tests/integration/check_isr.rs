@@ -279,7 +279,8 @@ fn a_rule_runs_on_top_of_the_profile() {
     lab.run_line(&format!("{line} --profile pre-4485 --save run.toml"))
         .code(1);
     lab.run_line("isrlab replay run.toml --no-files")
-        .code(0)
+        .code(1)
+        .out_has("The property stays-in-isr is violated")
         .out_has("pre-4485+same");
 }
 

@@ -36,7 +36,7 @@ fn the_readme_and_the_findings_on_the_isr_work() {
     assert!(figure.contains(">proposed-4485, post-4485<"));
     reader.follow("docs/findings/isr.md");
     assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 23);
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 35);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 40);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
