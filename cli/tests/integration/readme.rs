@@ -140,8 +140,8 @@ fn the_findings_on_lags_and_timestamps_work() {
         "docs/findings/mirror-lag.svg",
     );
     reader.follow("docs/findings/timestamps.md");
-    for model in ["mirror-lag", "share-lag", "timestamps"] {
-        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], 35);
+    for (model, lines) in [("mirror-lag", 38), ("share-lag", 35), ("timestamps", 35)] {
+        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], lines);
     }
 }
 

@@ -14,6 +14,7 @@ use serde_json::json;
 use super::counterexample::diagram;
 pub use super::counterexample::{Detail, counterexample_text};
 use super::property_table::{PropertyTable, mark};
+use super::text::WIDTH;
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed};
@@ -196,14 +197,25 @@ fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
         extent += " With --profile, a violated guarantee exits 1.";
     }
     let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
-    let command = (view.counterexample_command.iter().filter(|_| shows_none))
-        .map(|command| Block::command("", &format!("{command}  # why")));
+    let command =
+        (view.counterexample_command.iter().filter(|_| shows_none)).map(|command| why(command));
     let notes = check.searched.iter().chain([&extent]).map(Block::note);
     [Block::Rendered(table.text(), table.render())]
         .into_iter()
         .chain(notes)
         .chain(command)
         .collect()
+}
+
+/// Returns the command that shows a counterexample. In a long one, the last option gets its own line.
+fn why(command: &str) -> Block {
+    let line = format!("{command}  # why");
+    match line.rsplit_once(" --") {
+        Some((start, last)) if line.len() + 2 > WIDTH => {
+            Block::command("", &format!("{start} \\\n    --{last}"))
+        }
+        _ => Block::command("", &line),
+    }
 }
 
 /// Lists the result of each property in each model.

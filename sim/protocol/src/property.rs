@@ -236,13 +236,13 @@ properties! {
     }
     Guarantee LagNeverUnderstated {
         name: "never-understated",
-        sentence: "a new lag counts the whole backlog below its end offset",
+        sentence: "a new lag counts the backlog below its end offset",
         premise: "a lag is reported",
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagNeverOverstated {
         name: "never-overstated",
-        sentence: "a mirror's lag exceeds the backlog only as far as old inputs explain",
+        sentence: "only old inputs put a mirror's lag above its backlog",
         premise: "a lag is reported",
         applies: |it| it.has_mirror,
     }
@@ -266,7 +266,7 @@ properties! {
     }
     Guarantee CommitsAcknowledged {
         name: "commits-acknowledged",
-        sentence: "a mirror never commits past an unacknowledged record",
+        sentence: "a mirror commits past no unacknowledged record",
         premise: "a task has an offset to commit",
         applies: |it| it.has_mirror,
     }
@@ -296,7 +296,7 @@ properties! {
     }
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
-        sentence: "a stored CreateTime was within the limits of the leader's clock, or is −1 (from 0.11 on)",
+        sentence: "a stored CreateTime was within the limits, or is −1 (from 0.11 on)",
         premise: "a CreateTime is stored",
         applies: |it| it.has_timestamps,
     }
@@ -320,7 +320,7 @@ properties! {
     }
     Guarantee BatchTime {
         name: "batch-time",
-        sentence: "a batch has its largest time (−1 in KAFKA-3026's CreateTime wrapper)",
+        sentence: "a batch has its largest time (KAFKA-3026's CreateTime wrapper: −1)",
         premise: "a batch's timestamps are accepted",
         applies: |it| it.has_timestamps,
     }
