@@ -6,7 +6,7 @@ use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{assert_data_eq, file};
 
-use crate::common::{Lab, root};
+use crate::common::{Lab, root, unwrapped};
 use crate::gate::run_in;
 use crate::links::pages;
 use crate::page::{Reader, parse_commands};
@@ -79,7 +79,9 @@ fn a_changed_setting_gives_the_full_report() {
         ])
         .out;
     assert!(
-        output.contains("was not tested") && !output.contains("Three healthy brokers"),
+        output.contains("was not tested")
+            && unwrapped(&output).contains("behind, and the leader last counted it as caught up")
+            && !output.contains("Three healthy brokers"),
         "{output}"
     );
 }

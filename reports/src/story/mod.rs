@@ -174,7 +174,44 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
         _ => end,
     };
     let until = last + SENTENCE_WINDOW;
-    explain(run, Some(Focus { partition, until }))
+    let mut steps = explain(run, Some(Focus { partition, until }));
+    if check.violation.is_some() && check.name == Property::StaysInIsr.name() {
+        let index = steps.partition_point(|step| step.at < last);
+        steps.splice(index..index, removal_reasons(run, partition, last));
+    }
+    steps
+}
+
+/// Returns the leader's view of each follower that its ISR check removes at `at`. No fault explains such a removal.
+fn removal_reasons(run: LoggedRun<'_>, partition: usize, at: SimTime) -> Vec<Step> {
+    let mut steps = Vec::new();
+    let window = at..at + SENTENCE_WINDOW;
+    for (_, change) in run.log.changes.iter().filter(|it| window.contains(&it.0)) {
+        let Change::Isr(change) = change else {
+            continue;
+        };
+        for replica in &change.replicas {
+            if change.partition == partition
+                && !change.new_isr.contains(&replica.broker)
+                && let Some((offset, lag)) = replica.known_leo.zip(replica.since_caught_up_ms)
+            {
+                steps.push(Step {
+                    at,
+                    actors: vec![Actor::Broker(replica.broker)],
+                    text: format!(
+                        "broker {} is {} behind, and the leader last counted it as caught up {} ago",
+                        replica.broker,
+                        counted(change.leo - offset, "record"),
+                        human::duration(lag.as_millis() as f64)
+                    ),
+                    causes: Vec::new(),
+                    weight: Weight::Key,
+                    tone: Tone::Neutral,
+                });
+            }
+        }
+    }
+    steps
 }
 
 /// Returns a few sentences with the main steps.
