@@ -19,8 +19,8 @@ Exit codes:
   0  success: all checks passed
   1  failure: a guarantee or an expectation was violated; with --strict also any unexpected loss
   2  invalid options or input
-  3  incomplete: interrupted, a limit was reached, or a file could not be read or written;
-     with --strict also if an expectation, a fault or a setting was not tested
+  3  incomplete: interrupted, a limit was reached, a file could not be read or written, or a
+     required property was not tested; with --strict also an expectation, a fault or a setting
   4  nothing ran
   5  a self-check failed: this is a bug in isrlab";
 

@@ -25,7 +25,8 @@ const RUNS: [&str; 4] = [
 
 fn lab(allow: &str) -> Lab {
     let lab = Lab::new();
-    lab.write("c.toml", format!("allow = [{allow}]\n{CLUSTER}"));
+    let key = if allow.is_empty() { "" } else { "allow = " };
+    lab.write("c.toml", format!("{key}{allow}\n{CLUSTER}"));
     lab
 }
 

@@ -62,7 +62,8 @@ fn a_sweep_varies_a_parameter_and_its_command_repeats_it() {
         "r.toml",
         "leaves = 'since_caught_up > limit'\nparameters = { limit = '1s' }",
     );
-    let sweep = "isrlab sweep follower-pause --rule r.toml --vary rule.limit=1s,1h";
+    let sweep =
+        "isrlab sweep follower-pause --rule r.toml --vary rule.limit=1s,1h --allow stays-in-isr";
     lab.run_line(&format!("{sweep} --out whole")).code(0);
     let command = lab.json("whole/manifest.json")["command"].take();
     lab.run_line(&format!("{} --out again", command.as_str().unwrap()))

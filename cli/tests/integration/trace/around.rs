@@ -19,7 +19,7 @@ fn the_first_matching_change_is_the_centre() {
     for never in [
         "isr-shrink --broker 3",
         "isr-shrink --profile post-4485",
-        "violation",
+        "violation --profile post-4485",
         "shrink",
     ] {
         around(never)

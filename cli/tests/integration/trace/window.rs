@@ -101,7 +101,8 @@ fn a_window_equals_the_same_part_of_a_longer_one() {
             .as_f64()
             .unwrap()
     };
-    assert!(long.lines().map(time).is_sorted());
+    let (events, last) = long.trim_end().rsplit_once('\n').unwrap();
+    assert!(events.lines().map(time).is_sorted() && last.contains("violation"));
     let part = long
         .lines()
         .filter(|line| (19_990.0..=20_055.0).contains(&time(line)));

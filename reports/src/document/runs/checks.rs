@@ -124,10 +124,10 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     let untested = groups(results, |total| {
         total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
     });
-    let untested_by_rules = untested_by_rules(results, &untested);
+    let untested_by_rules = untested_by_rules(results);
     let untested = untested
         .iter()
-        .filter(|totals| totals.len() == results.cells.len())
+        .filter(|totals| !is_tested(results, totals[0]))
         .map(|totals| {
             let reasons = totals.iter().map(|total| &total.check.evidence);
             (reasons.unique().join(", or "), &totals[0].check.name)
@@ -140,7 +140,7 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     };
     let untested = untested.collect_vec();
     let untested = if is_example && !untested.is_empty() {
-        format!("{} (see checks.csv)", counted(untested.len(), "guarantee"))
+        format!("{} (see checks.csv)", untested.len())
     } else {
         grouped(untested).into_iter().map(describe).join(", ")
     };
@@ -170,18 +170,31 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     ]
 }
 
-/// Returns a sentence for each of the user's rules, about the guarantees that only other profiles tested.
-fn untested_by_rules(results: &Results, untested: &[Vec<&CheckTotal>]) -> Vec<String> {
+/// Whether some cell has tested the same property. A cell to which it does not apply has no such check.
+fn is_tested(results: &Results, property: &CheckTotal) -> bool {
+    let mut checks = results.checks.iter().map(|total| &total.check);
+    checks.any(|it| {
+        it.kind.is_property() && it.name == property.check.name && it.status > Status::NotTested
+    })
+}
+
+/// Returns a sentence for each of the user's rules, about the guarantees that held under other profiles, and that it did not test.
+fn untested_by_rules(results: &Results) -> Vec<String> {
     let profiles = results.plan.profiles.iter();
     let rules = profiles.filter(|it| it.custom_rule().is_some());
     let sentences = rules.filter_map(|profile| {
         let name = profile.name();
-        let cells = results.cells.iter().filter(|it| it.profile == name).count();
-        let guarantees = untested
+        let tested = results
+            .checks
             .iter()
-            .filter(|totals| totals.len() < results.cells.len())
-            .filter(|totals| totals.iter().filter(|it| it.profile == name).count() == cells)
-            .map(|totals| &totals[0].check.name)
+            .filter(|it| it.check.status > Status::NotTested);
+        let (own, others): (Vec<_>, Vec<_>) = tested.partition(|it| it.profile == name);
+        let guarantees = others
+            .iter()
+            .filter(|it| it.check.kind == CheckKind::Guarantee && it.check.status == Status::Held)
+            .map(|it| &it.check.name)
+            .unique()
+            .filter(|&property| own.iter().all(|it| it.check.name != *property))
             .join(", ");
         (!guarantees.is_empty()).then(|| format!("Not tested under {name}: {guarantees}."))
     });
