@@ -37,7 +37,7 @@ impl Backlog {
         end - self.gap_every.map_or(0, |every| end / Offset::from(every))
     }
 
-    /// Removes records that the target has acknowledged, or that `auto.offset.reset` has skipped.
+    /// Removes records that the target has acknowledged, or that the task has skipped.
     pub(crate) fn remove(&mut self, Range { start, end }: Range<Offset>) {
         let start = start - Offset::from(self.is_gap(start - 1));
         let first = self.copied.partition_point(|it| it.end < start);

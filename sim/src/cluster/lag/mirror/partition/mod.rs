@@ -213,12 +213,16 @@ impl MirrorPartition {
         self.take_empty_poll(clients);
         self.acknowledged += records.end - records.start;
         let now = clients.now().into();
+        let mut passed = None;
         for record in records {
             let index = self.index_of(record);
             let offset = self.task.in_flight_offset(index);
             self.conditions.has_reordered |= index > 0;
             if !self.replaced.remove(&record) {
                 self.backlog.remove(offset..offset + 1);
+                if index == 0 {
+                    passed = Some(0..offset + 1);
+                }
             }
             self.task.acknowledged_at(index);
             for it in &mut self.meters {
@@ -226,6 +230,11 @@ impl MirrorPartition {
             }
         }
         self.check_commit(clients);
+        // A new log can grow past the task's position unnoticed. The task will never copy those
+        // records, so the history checker counts them as skipped.
+        if let Some(offsets) = passed.filter(|_| self.conditions.has_replaced) {
+            self.backlog.remove(offsets);
+        }
     }
 
     pub(super) fn flush(&mut self, clients: &mut MirrorClients<'_>) {
