@@ -717,7 +717,7 @@ fn a_limit_on_timestamps_is_undecided_before_an_election() {
 #[test]
 fn the_output_says_what_was_not_tested_of_a_rule() {
     run("replay cut-follower.toml --profile kafka-4.4 --profile kafka-4.4+own --seeds 2")
-        .out_has("Not tested under kafka-4.4+own: leaves-in-time")
+        .out_has("Not tested under kafka-4.4+own: high-watermark-advances, leaves-in-time")
         .out_has("give the fault a `spread`");
     let lab = lab();
     lab.write("r.toml", "high.watermark.waits = 'base || isr_size > 2'");

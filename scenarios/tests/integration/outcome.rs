@@ -38,6 +38,7 @@ pub(crate) fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u
     let unexpected = summary
         .history
         .forbidden()
+        .filter(|found| !scenario.file().allow.contains(&found.cause.name().into()))
         .find(|found| !scenario.expects(profile, found, &summary));
     assert_eq!(
         unexpected,
