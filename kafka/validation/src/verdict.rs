@@ -343,6 +343,7 @@ mod tests {
     use isrlab_kafka::logs::Logs;
     use isrlab_runner::Plan;
     use isrlab_scenarios::Scenario;
+    use isrlab_sim::history::Evaluation;
 
     use super::*;
     use crate::FaultResult;
@@ -359,6 +360,8 @@ mod tests {
             faults,
         };
         run.findings.records.kept = 500;
+        let evaluations = &mut run.findings.evaluations;
+        evaluations.record(Property::AcknowledgedIsKept, Evaluation::Held);
         run
     }
 

@@ -6,7 +6,7 @@ use isrlab_scenarios::{OwnRule, RuleFile, Scenario, rule_library};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::properties::Property;
+use isrlab_sim::properties::{Property, Subject};
 use isrlab_sim::protocol::expression::{Expression, Unit};
 use isrlab_sim::protocol::membership::{Clause, IsrRule};
 use isrlab_sim::protocol::{IsrProfile, Profile};
@@ -114,7 +114,11 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
         for scenario in &scenarios {
             let built_in = run(scenario, &Profile::of_isr(isr_profile));
             let mut printed = run(scenario, &own_rule(&file).alone());
-            // A rule from a file promises fewer properties.
+            // A rule from a file promises other properties. It must keep `stays-in-isr`, even if its base need not.
+            if !Property::StaysInIsr.applies(&Subject::of(&Profile::of_isr(isr_profile))) {
+                let violations = &mut printed.1.history.violations;
+                violations.retain(|it| it.property != Property::StaysInIsr);
+            }
             printed.1.history.evaluations = built_in.1.history.evaluations.clone();
             let text = |results| format!("{isr_profile}, {}: {results:#?}", scenario.name());
             snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
