@@ -281,7 +281,6 @@ impl Values {
         values
     }
 
-    /// Whether `name` has an argument after all those of `other`.
     /// Whether no argument selects a profile or a rule, so that documented violations are expected.
     pub(crate) fn expects_documented(&self) -> bool {
         let others = self
@@ -292,6 +291,7 @@ impl Values {
         !selecting.any(|it| self.is_given(it.name))
     }
 
+    /// Whether `name` has an argument after all those of `other`.
     pub(crate) fn is_given_after(&self, name: &str, other: &str) -> bool {
         let last = |name| self.arguments.iter().rposition(|it| it.0 == name);
         last(name) > last(other)

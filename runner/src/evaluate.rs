@@ -11,6 +11,9 @@ use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation
 /// The name of the harm of a load that the cluster cannot carry.
 pub const OVERLOAD: &str = "the cluster cannot keep up";
 
+/// The words before the premise, in the evidence of a property that was never evaluated.
+pub const ONLY_IF: &str = "tested only if";
+
 /// Returns the checks of a run that reached its end.
 pub(crate) fn checks(
     cell: &Cell,
@@ -137,10 +140,16 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     checks.extend(Property::ALL.iter().filter_map(|&property| {
         let (status, reason) = match findings.evaluations.get(property) {
             Some(Evaluation::Held) => (Status::Held, String::new()),
-            Some(Evaluation::NotPromised(reason)) => (Status::NotTested, reason.to_owned()),
+            // The statement was false, so no other run of a search may satisfy the requirement.
+            Some(Evaluation::NotPromised(reason)) if cell.gate.requires(property.name()) => {
+                (Status::Undecided, format!("it was false, but {reason}"))
+            }
+            Some(Evaluation::NotPromised(reason) | Evaluation::NotTested(reason)) => {
+                (Status::NotTested, reason.to_owned())
+            }
             None if property.applies(&subject) => (
                 Status::NotTested,
-                format!("tested only if {}", property.premise()),
+                format!("{ONLY_IF} {}", property.premise()),
             ),
             Some(Evaluation::Violated(_)) | None => return None,
         };

@@ -32,7 +32,7 @@ mod unvalidated;
 pub use check::{Check, CheckKind, CheckTotal, InvariantFacts, Outcome, Policy, Status, Violation};
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;
-pub use evaluate::OVERLOAD;
+pub use evaluate::{ONLY_IF, OVERLOAD};
 pub use exit::ExitCode;
 pub use finding::Finding;
 pub use gate::Gate;

@@ -445,10 +445,7 @@ impl Scenario {
             let is_kept = |it: &&Profile| keeps_duration && expectation.applies_to(it);
             let (kept, dropped): (Vec<_>, Vec<_>) = profiles.iter().partition(is_kept);
             table.under = kept.iter().map(|it| it.name().into()).collect();
-            if dropped
-                .iter()
-                .any(|it| expectation.covers(it, &self.written_compare))
-            {
+            if dropped.iter().any(|it| expectation.is_under(it)) {
                 let name = expectation
                     .allowed_name()
                     .filter(|it| !allowed.contains(it));
@@ -558,8 +555,7 @@ impl Scenario {
 
     /// Whether an expectation allows the violation that it expects in this run.
     fn is_in_force(&self, expect: &Expectation, profile: &Profile, summary: &RunSummary) -> bool {
-        expect.covers(profile, &self.written_compare)
-            && expect.given.iter().all(|it| it.is_certain(summary))
+        expect.is_under(profile) && expect.given.iter().all(|it| it.is_certain(summary))
     }
 
     /// Like [`Scenario::expects`], for an invariant.

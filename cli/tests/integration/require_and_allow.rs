@@ -135,10 +135,40 @@ fn a_shrunk_scenario_fails_although_its_source_allows_that() {
 
 #[test]
 fn a_skipped_expectation_still_allows_its_violation() {
-    for options in ["--set replica.lag.time.max.ms=9s", "--profile kafka-0.10.1"] {
-        run_in(&Lab::new(), &format!("replay kafka-1211 {options}"))
-            .code(0)
-            .out_has("committed-is-kept is violated as expected");
+    run_in(
+        &Lab::new(),
+        "replay kafka-1211 --set replica.lag.time.max.ms=9s",
+    )
+    .code(0)
+    .out_has("committed-is-kept is violated as expected");
+}
+
+#[test]
+fn a_bug_that_is_put_back_into_another_version_is_not_expected() {
+    for options in [
+        "kafka-1211 --set defects=KAFKA-1211",
+        "kafka-4485 --rule pre-4485",
+    ] {
+        run_in(
+            &Lab::new(),
+            &format!("replay {options} --profile kafka-4.4 --no-files"),
+        )
+        .code(1);
+    }
+}
+
+#[test]
+fn a_search_does_not_pass_a_required_property_that_was_false_in_one_run() {
+    let lab = Lab::new();
+    lab.write(
+        "m.toml",
+        include_str!("../../../scenarios/tests/cases/mirror-rise.toml"),
+    );
+    let search = "fuzz m.toml --no-files --seeds 24 --set fuzz.thin=false --allow all";
+    for command in ["replay m.toml --no-files", search] {
+        run_in(&lab, &format!("{command} --require monotone"))
+            .code(3)
+            .out_has("not promised");
     }
 }
 
@@ -150,6 +180,11 @@ fn a_bound_alone_expects_only_the_documented_violations() {
         ("mirror-lag --records 1", "jira"),
         ("share-lag --records 1", "kip-1226"),
         ("timestamps --max-clock 1", "kafka-0.10"),
+        (
+            "cluster --min-isr 1 --lag-timeouts 2 --records 2 --delays 4",
+            "kafka-4.4",
+        ),
+        ("cluster --faults 3", "kafka-4.4"),
         ("cluster --fencings 3 --min-isr-changes 1", "kafka-4.4"),
     ] {
         run_in(&Lab::new(), &format!("check {bound}")).code(0);

@@ -91,16 +91,24 @@ fn parse_row(row: &str) -> Option<ExpectedResult> {
 /// that `model` lacks. Their sizes may differ.
 pub(super) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
     let own = features(model).collect_vec();
+    // A shared budget allows each kind of fault that the name does not exclude.
+    let is_shared = own.iter().any(|it| it == "fault in all");
+    let allows = |feature: String| {
+        feature.starts_with("no ")
+            || own.contains(&feature)
+            || (is_shared && !own.contains(&format!("no {feature}")))
+    };
     table
         .iter()
         .filter(|row| row.property == property && row.verdict == Verdict::Violated)
-        .any(|row| features(&row.model).all(|feature| own.contains(&feature)))
+        .map(|row| features(&row.model))
+        .any(|mut documented| documented.next().as_ref() == own.first() && documented.all(allows))
 }
 
-/// Splits the name of a model into its parts, without numbers, plural endings and parts such as "no delay".
+/// Splits the name of a model into its profile and its other parts, without numbers and plural endings.
 fn features(model: &str) -> impl Iterator<Item = String> {
-    let parts = model.split(", ").filter(|part| !part.starts_with("no "));
-    parts.map(|part| {
+    model.split(", ").map(|part| {
+        let part = part.replace("every order", "delay");
         let words = part.split(' ').filter(|word| word.parse::<u32>().is_err());
         words.map(|it| it.trim_end_matches(['e', 's'])).join(" ")
     })

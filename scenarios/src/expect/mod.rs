@@ -257,17 +257,6 @@ impl Expectation {
         self.in_scope && self.is_under(profile)
     }
 
-    /// Whether the violation that it expects is allowed under `profile`, even if it is skipped because the cluster has
-    /// changed. A known cause is also allowed under a profile that is not among those `written` in the file.
-    pub(crate) fn covers(&self, profile: &Profile, written: &[Profile]) -> bool {
-        let has_known_cause =
-            matches!(self.check, Check::Violates(_, Some(cause)) if cause != Cause::Unknown);
-        self.is_under(profile)
-            || self.is_as_written
-                && has_known_cause
-                && written.iter().all(|it| it.name() != profile.name())
-    }
-
     /// Returns the name with which the key `allow` excuses the violation that it expects.
     pub(crate) fn allowed_name(&self) -> Option<String> {
         match &self.check {

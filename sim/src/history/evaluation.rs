@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::Cause;
 use crate::properties::{Property, PropertySet};
 
-/// The result of one check of a property. A check whose premise is false has no result.
+/// The result of one check of a property. A check whose premise is false needs no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Evaluation {
@@ -15,9 +15,11 @@ pub enum Evaluation {
     Held,
     /// The premise was true, and the statement was false.
     Violated(Cause),
-    /// The statement was false or could not be judged, and Kafka does not promise it in this situation. The reason
+    /// The statement was false, but Kafka does not promise it in this situation. The reason
     /// is a clause for reports, such as "not promised after a failed write".
     NotPromised(&'static str),
+    /// The premise was false for the whole run, for this reason.
+    NotTested(&'static str),
 }
 
 impl From<bool> for Evaluation {
@@ -31,11 +33,11 @@ impl From<bool> for Evaluation {
     }
 }
 
-/// The worst evaluation of each property in one run. `Violated` is worse than `NotPromised`, which is worse than `Held`.
+/// The worst evaluation of each property in one run. `Violated` is the worst, and `Held` the best.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evaluations {
     held: PropertySet,
-    /// The first violation of a property, or else the first reason why it was not promised.
+    /// The first violation of a property, or else the first reason why it did not hold.
     not_held: BTreeMap<Property, Evaluation>,
 }
 
@@ -50,7 +52,7 @@ impl Evaluations {
         let previous = self.not_held.get(&property);
         let is_worse = matches!(
             (previous, evaluation),
-            (None, _) | (Some(NotPromised(_)), Violated(_))
+            (None, _) | (Some(NotPromised(_) | NotTested(_)), Violated(_))
         );
         if is_worse {
             self.not_held.insert(property, evaluation);

@@ -37,20 +37,22 @@ pub enum Recovery {
 }
 
 impl Recovery {
-    /// Returns the result of `recovers`; `None` if its premise was false.
+    /// Returns the result of `recovers`; `None` without a fault.
     pub(super) fn evaluation(self) -> Option<Evaluation> {
-        use Evaluation::{Held, NotPromised, Violated};
+        use Evaluation::{Held, NotTested, Violated};
         Some(match self {
             Recovery::NoFault => return None,
-            Recovery::FaultActive => NotPromised("a fault lasts to the end"),
+            Recovery::FaultActive => NotTested("a fault lasts to the end"),
             Recovery::TooShort => {
-                NotPromised("the run ends less than twice the longest timeout after the last fault")
+                NotTested("the run ends less than twice the longest timeout after the last fault")
             }
-            Recovery::CatchingUp => NotPromised("a follower is still catching up"),
+            Recovery::CatchingUp => {
+                NotTested("a follower still fetches too far behind to join the ISR")
+            }
             Recovery::AtCapacity => {
-                NotPromised("a network card, disk or socket buffer is still the limit")
+                NotTested("a network card, disk or socket buffer is still the limit")
             }
-            Recovery::AwaitingCommit => NotPromised("the latest records were not committed"),
+            Recovery::AwaitingCommit => NotTested("the latest records were not committed"),
             Recovery::Held => Held,
             Recovery::Violated => Violated(Cause::Unknown),
         })

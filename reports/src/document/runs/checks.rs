@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 
 use isrlab_runner::folder::CommandKind::Reproduce;
-use isrlab_runner::{CheckKind, CheckTotal, Finding, NOT_OBSERVED, Outcome, Plan, Results, Status};
+use isrlab_runner::{
+    CheckKind, CheckTotal, Finding, NOT_OBSERVED, ONLY_IF, Outcome, Plan, Results, Status,
+};
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item};
@@ -129,7 +131,10 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
         .iter()
         .filter(|totals| !is_tested(results, totals[0]))
         .map(|totals| {
-            let reasons = totals.iter().map(|total| &total.check.evidence);
+            let reasons = totals.iter().map(|total| match &*total.check.evidence {
+                premise if premise.starts_with(ONLY_IF) => "checks.csv has the premises",
+                reason => reason,
+            });
             (reasons.unique().join(", or "), &totals[0].check.name)
         });
     // An introductory example has room for a hint, but not for the names.
@@ -140,7 +145,7 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     };
     let untested = untested.collect_vec();
     let untested = if is_example && !untested.is_empty() {
-        format!("{} (see checks.csv)", untested.len())
+        format!("{} guarantees (see checks.csv)", untested.len())
     } else {
         grouped(untested).into_iter().map(describe).join(", ")
     };

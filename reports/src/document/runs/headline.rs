@@ -150,23 +150,18 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
 /// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.
 fn worst_check(results: &Results, has_harm: bool, has_loss: bool) -> Option<String> {
     let groups = checks::problems(results);
-    let first = groups.first()?;
-    let CheckTotal {
-        outcome,
-        check,
-        cell,
-        ..
-    } = first[0];
-    let is_minor = check.kind == CheckKind::AllowedLoss
-        || (check.kind == CheckKind::Expectation && cell.is_none());
-    if *outcome <= Outcome::Skipped && is_minor && has_harm {
-        return None;
-    }
-    let others = groups
+    let is_minor = |total: &CheckTotal| {
+        let kind = total.check.kind;
+        total.outcome <= Outcome::Skipped
+            && (kind == CheckKind::AllowedLoss
+                || (kind == CheckKind::Expectation && total.cell.is_none()))
+    };
+    let mut groups = groups
         .iter()
-        .skip(1)
-        .filter(|group| group[0].outcome == *outcome)
-        .count();
+        .skip_while(|group| has_harm && is_minor(group[0]));
+    let first = groups.next()?;
+    let CheckTotal { outcome, check, .. } = first[0];
+    let others = groups.filter(|group| group[0].outcome == *outcome).count();
     let remarks = [
         // The clause about a loss has its own causes.
         (!check.cause.is_empty() && !has_loss).then(|| format!("cause: {}", check.cause)),

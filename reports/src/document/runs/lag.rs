@@ -126,6 +126,9 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         let mut readers = run.summary.lag.readers.values();
         let rules = readers.clone().map(|it| it.rules[0].0).unique().join(" or ");
         let mut notes = Vec::from_iter((!rules.is_empty()).then(|| format!("the reported lag follows the rule {rules}")));
+        if readers.clone().any(|it| it.is_mirror()) {
+            notes.push("only jira-corrected promises never-negative, never-overstated and reaches-zero".into());
+        }
         if readers.any(|it| it.partitions.len() > 1) {
             notes.push("each row has its own trend. Its outlook depends on how long records wait, not on its peak".into());
         }

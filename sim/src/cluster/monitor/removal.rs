@@ -136,8 +136,8 @@ impl Monitor {
             }
             let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
             let evaluation = match progress.excuse.or(blocked) {
-                Some(reason) => Evaluation::NotPromised(reason),
-                None => kept.is_empty().into(),
+                Some(reason) if !kept.is_empty() => Evaluation::NotPromised(reason),
+                _ => kept.is_empty().into(),
             };
             self.record(partition, Property::LeavesInTime, evaluation, now, observer);
         }
