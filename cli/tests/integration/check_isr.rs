@@ -31,7 +31,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("proposed-4485", "rejoins-isr"),
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
-        ("equal-leo --reads 8 --strict --allow g1-strict", ""),
+        ("equal-leo --reads 8", ""),
         ("pre-4485 --reads 1", "no-flapping rejoins-isr stays-in-isr"),
         ("hybrid --rule hybrid --writes 1", "leaves-isr"),
         ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
@@ -368,4 +368,20 @@ fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
         .out_has("high-watermark-advances");
     lab.run_line(&format!("{line} --require high-watermark-advances"))
         .code(3);
+}
+
+#[test]
+fn a_search_that_cannot_test_commits_does_not_pass_them() {
+    let lab = Lab::new();
+    for (waits, options, code) in [
+        ("'true'", "--reads 8 --strict", 3),
+        ("'base || min_isr > 1'", "--require commits-resume", 3),
+        ("'true'\nleaves = 'base && min_isr > 0'", "", 1),
+    ] {
+        lab.write("mine.toml", format!("high.watermark.waits = {waits}"));
+        lab.run_line(&format!(
+            "{PATIENT} --rule mine.toml --followers 1 {options}"
+        ))
+        .code(code);
+    }
 }

@@ -723,7 +723,7 @@ fn the_output_says_what_was_not_tested_of_a_rule() {
     lab.write("r.toml", "high.watermark.waits = 'base || isr_size > 2'");
     lab.run_line("isrlab check isr --rule r.toml --followers 1")
         .out_has("r counts replicas")
-        .out_has("No guarantee requires commits");
+        .out_has("Never tested: comparison \"isr_size > 2\"");
 }
 
 #[test]

@@ -158,8 +158,8 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let mut counters = Counter::ALL.to_vec();
     let has_reads = values.is_given("reads");
     counters.retain(|&it| {
-        let is_default =
-            (!it.is_optional() || values.is_given("all")) && !(has_reads && it.needs_full_reads());
+        let is_default = (!it.is_optional() || values.is_given("all"))
+            && !(has_reads && it == Counter::G1Strict);
         is_default
             || request.gate.requires(it.name())
             || request.properties.iter().any(|name| name == it.name())

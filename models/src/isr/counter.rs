@@ -286,7 +286,9 @@ impl Counter {
             StaysInIsr => setting.behaviour == Behaviour::Diligent && established,
             NewLeader => setting.behaviour == Behaviour::Diligent && !established,
             RejoinsIsr | NoFlapping | LagDrains => setting.behaviour == Behaviour::Returning,
-            LeavesIsr | CommitsResume | G2 | NoInstantRejoin | CommitsAlone => may_stop,
+            // Enough members must remain when a follower has left.
+            CommitsResume => may_stop && setting.members_to_commit() <= setting.followers.into(),
+            LeavesIsr | G2 | NoInstantRejoin | CommitsAlone => may_stop,
             G2AtRemoval => may_stop && established,
             // The state lacks the age of records from before an election.
             G1Strict => may_stop && established,

@@ -92,6 +92,8 @@ pub struct Custom {
     /// In milliseconds and records.
     pub(super) limits: LagLimits,
     pub(super) min_isr: u32,
+    /// The rule's clause `high.watermark.waits` reads `min_isr`.
+    pub(super) waits_for_min_isr: bool,
     pub(super) tick_ms: i64,
     /// An interval between two thresholds of an age that contains no tick. Only `--lag` causes one.
     pub(super) skipped_interval: Option<String>,
@@ -193,6 +195,14 @@ impl Custom {
             },
             limits,
             min_isr: settings.get("min.insync.replicas").unwrap_or(min_isr),
+            waits_for_min_isr: rule
+                .and_then(|(_, own)| own.rule.clause(Clause::HighWatermarkWaits))
+                .is_some_and(|clause| {
+                    clause
+                        .quantities()
+                        .into_iter()
+                        .any(|it| it == RuleQuantity::MinIsr)
+                }),
             tick_ms,
             skipped_interval: shortest
                 .and_then(|(length, text)| (length <= tick_ms).then_some(text)),
