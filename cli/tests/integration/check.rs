@@ -56,6 +56,7 @@ fn the_summary_ends_with_a_command_that_shows_the_counterexample() {
     let (code, out, _) = run(GENERATIONS);
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
     assert_data_eq!(&out, file!["../golden/check-replication.txt"].raw());
+    let out = out.replace("\\\n", "");
     let last = out.lines().last().expect("a command");
     let command = last
         .trim_start_matches("  isrlab check ")

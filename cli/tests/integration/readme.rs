@@ -142,7 +142,7 @@ fn the_findings_on_lags_and_timestamps_work() {
         "docs/findings/mirror-lag.svg",
     );
     reader.follow("docs/findings/timestamps.md");
-    for (model, lines) in [("mirror-lag", 38), ("share-lag", 35), ("timestamps", 35)] {
+    for (model, lines) in [("mirror-lag", 39), ("share-lag", 35), ("timestamps", 35)] {
         assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], lines);
     }
 }

@@ -2,6 +2,7 @@
 
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::cluster::{IsrChangeKind, NoObserver, RunSummary};
+use isrlab_sim::history::Cause;
 use proptest::prelude::*;
 
 use crate::common::*;
@@ -44,7 +45,8 @@ proptest! {
     #[test]
     fn mild_faults_violate_no_guarantee(case in busy_cluster_with_mild_faults()) {
         let summary = assert_counts_agree(&case);
-        prop_assert_eq!(summary.history.forbidden().next(), None);
+        // KAFKA-4485 needs no fault. Only the old rule can have that cause.
+        prop_assert_eq!(summary.history.forbidden().find(|it| it.cause != Cause::MovingLogEnd), None);
         prop_assert!(summary.isr_expands <= summary.isr_shrinks);
     }
 }

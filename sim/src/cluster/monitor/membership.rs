@@ -98,6 +98,8 @@ pub(super) struct Membership {
     leader: ReplicaSlot,
     /// By slot.
     followers: [Follower; REPLICAS_MAX],
+    /// When the broker began to lead without a break.
+    since: TimeMs,
     /// The members that the current ISR check must keep.
     must_stay: ReplicaSet,
     /// Why a member last got below the high watermark.
@@ -121,9 +123,23 @@ impl Membership {
         };
         Membership {
             leader: leader.slot(),
+            since: clock_ms(now),
             followers: std::array::from_fn(follower),
             ..Membership::default()
         }
+    }
+
+    /// Starts another epoch of the same leader. It stays established for its members.
+    pub(super) fn reelected(&self, leader: &Leader, now: SimTime) -> Self {
+        let mut next = Membership {
+            since: self.since,
+            ..Membership::new(leader, now)
+        };
+        for slot in leader.isr().iter() {
+            next.followers[slot].streak = self.followers[slot].streak;
+            next.followers[slot].at_log_end = self.followers[slot].at_log_end;
+        }
+        next
     }
 
     /// Starts a run. Its first leader is established for each follower that has just fetched at the log end.
@@ -288,6 +304,12 @@ impl Monitor {
             let at_log_end = self.partitions[partition].membership.followers[slot].at_log_end;
             let age = clock_ms(out.now) - at_log_end.max(leader.follower(slot).last_caught_up);
             let evaluation = if staying.contains(slot) {
+                // Nobody can time out in the leader's first lag time, so a check in that time proves nothing.
+                if clock_ms(out.now) - self.partitions[partition].membership.since
+                    <= settings.lag.time_max
+                {
+                    continue;
+                }
                 Evaluation::Held
             } else if may_have_old_rule && age > settings.lag.time_max {
                 Evaluation::Violated(Cause::MovingLogEnd)

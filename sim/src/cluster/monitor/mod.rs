@@ -740,10 +740,14 @@ impl Monitor {
                 .zip(record.epochs)
                 .any(|(other, other_epoch)| other_epoch == epoch && other != slot);
             if record.epochs[record.latest] <= epoch || record.latest == slot {
+                record.membership = if record.latest == slot && record.final_log.is_none() {
+                    record.membership.reelected(state.state(), now)
+                } else {
+                    Membership::new(state.state(), now)
+                };
                 record.latest = slot;
                 record.final_log = None;
                 record.progress = Progress::new(state.state(), now);
-                record.membership = Membership::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
             if state.log().high_watermark < state.log().log_end_offset {
