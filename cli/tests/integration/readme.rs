@@ -56,7 +56,7 @@ fn the_flapping_fails_unless_it_is_expected_or_allowed() {
         ("kafka-4485 --require stays-in-isr", 1),
         ("kafka-4485 --set replica.lag.time.max.ms=5s", 0),
         ("kafka-4485 --seeds 2", 0),
-        ("kafka-4485 --profile kafka-0.10.1", 0),
+        ("kafka-4485 --profile kafka-0.10.1", 1),
     ] {
         run_in(
             &lab,

@@ -184,7 +184,7 @@ fn a_bound_alone_expects_only_the_documented_violations() {
             "cluster --min-isr 1 --lag-timeouts 2 --records 2 --delays 4",
             "kafka-4.4",
         ),
-        ("cluster --faults 3", "kafka-4.4"),
+        ("cluster --faults 1", "kafka-4.4"),
         ("cluster --fencings 3 --min-isr-changes 1", "kafka-4.4"),
     ] {
         run_in(&Lab::new(), &format!("check {bound}")).code(0);

@@ -323,7 +323,6 @@ pub(crate) fn summary() -> RunSummary {
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,
-            ..Exercised::default()
         },
         ..RunSummary::default()
     }

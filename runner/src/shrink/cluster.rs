@@ -226,15 +226,6 @@ fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
     has_sides && ids.all(|id| map_id(id, new_id))
 }
 
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_broker_ids_are_replaced_in_a_condition() {
-        let mapped = super::map_arguments("!(in_isr( 1 )) || min(leo(2), 2) > (2)", |id| id + 1);
-        assert_eq!(mapped, "!(in_isr(2)) || min(leo(3), 2) > (2)");
-    }
-}
-
 /// Removes offset resets of share groups. The time and the offset of each must go together.
 pub(crate) fn remove_resets(search: &mut Search<'_>) {
     for index in 0..search.file().share_groups.len() {
@@ -244,5 +235,14 @@ pub(crate) fn remove_resets(search: &mut Search<'_>) {
             group.alter_at.drain(range.clone());
             group.alter_to.drain(range);
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_broker_ids_are_replaced_in_a_condition() {
+        let mapped = super::map_arguments("!(in_isr( 1 )) || min(leo(2), 2) > (2)", |id| id + 1);
+        assert_eq!(mapped, "!(in_isr(2)) || min(leo(3), 2) > (2)");
     }
 }
