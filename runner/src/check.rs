@@ -117,6 +117,9 @@ pub struct Check {
     pub name: String,
     /// The result, which does not depend on `--strict`.
     pub status: Status,
+    /// The statement of this untested property was false, in a situation in which Kafka does not promise it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_false: bool,
     /// Set if `--require`, `--allow` or the key `allow` applies to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<Policy>,
@@ -174,6 +177,7 @@ impl Check {
             kind,
             name: name.into(),
             status,
+            was_false: false,
             policy: None,
             cause: String::new(),
             evidence: evidence.into(),

@@ -138,12 +138,9 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     checks.sort_by_key(|check| check.violation.as_ref().map(|it| it.records == 0));
     let subject = cell.spec.subject();
     checks.extend(Property::ALL.iter().filter_map(|&property| {
-        let (status, reason) = match findings.evaluations.get(property) {
+        let evaluation = findings.evaluations.get(property);
+        let (status, reason) = match evaluation {
             Some(Evaluation::Held) => (Status::Held, String::new()),
-            // The statement was false, so no other run of a search may satisfy the requirement.
-            Some(Evaluation::NotPromised(reason)) if cell.gate.requires(property.name()) => {
-                (Status::Undecided, format!("it was false, but {reason}"))
-            }
             Some(Evaluation::NotPromised(reason) | Evaluation::NotTested(reason)) => {
                 (Status::NotTested, reason.to_owned())
             }
@@ -153,12 +150,10 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             ),
             Some(Evaluation::Violated(_)) | None => return None,
         };
-        Some(Check::new(
-            kind_of(property, false),
-            property.name(),
-            status,
-            reason,
-        ))
+        Some(Check {
+            was_false: matches!(evaluation, Some(Evaluation::NotPromised(_))),
+            ..Check::new(kind_of(property, false), property.name(), status, reason)
+        })
     }));
     checks
 }

@@ -71,6 +71,10 @@ impl Gate {
             check.policy = Some(Policy::Required);
             if check.status == Status::Allowed {
                 check.status = Status::Violated;
+            } else if check.was_false {
+                // This outranks the other runs of a search, in which it may have held.
+                check.status = Status::Undecided;
+                check.evidence.insert_str(0, "it was false, but ");
             }
         } else if check.status == Status::Violated
             && Finding::shown_by(check).is_some_and(|finding| self.allows(&finding))

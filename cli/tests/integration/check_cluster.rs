@@ -100,7 +100,7 @@ fn a_replay_names_the_violation_that_it_expects_at_one_moment() {
     let lab = Lab::new();
     says(
         &lab,
-        "check cluster --faults 1 --show story --save run.toml",
+        "check cluster --profile kafka-4.4 --faults 1 --show story --save run.toml",
         1,
         &["once a reassignment adds that broker again"],
     );

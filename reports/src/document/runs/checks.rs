@@ -8,6 +8,7 @@ use isrlab_runner::{
 };
 use itertools::Itertools;
 
+use super::headline::NAMED_MAX;
 use crate::document::{self, Block, Item};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed};
@@ -15,6 +16,8 @@ use crate::wording::{clause, evidence};
 
 /// The maximum number of different results that are quoted for one check.
 const QUOTED_MAX: usize = 4;
+/// Replaces the premise of each guarantee that was never evaluated.
+const NO_PREMISE: &str = "checks.csv has the premises";
 
 /// Groups the same check in different cells, the worst first.
 fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec<&CheckTotal>> {
@@ -132,7 +135,7 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
         .filter(|totals| !is_tested(results, totals[0]))
         .map(|totals| {
             let reasons = totals.iter().map(|total| match &*total.check.evidence {
-                premise if premise.starts_with(ONLY_IF) => "checks.csv has the premises",
+                premise if premise.starts_with(ONLY_IF) => NO_PREMISE,
                 reason => reason,
             });
             (reasons.unique().join(", or "), &totals[0].check.name)
@@ -141,11 +144,12 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     let is_example = has_true_summary(results);
     let describe = |(reason, names): (String, Vec<&String>)| match reason.as_str() {
         NOT_OBSERVED => format!("{} properties ({reason}; see checks.csv)", names.len()),
+        NO_PREMISE if names.len() > NAMED_MAX => format!("{} guarantees ({reason})", names.len()),
         _ => format!("{} ({reason})", listed(names)),
     };
     let untested = untested.collect_vec();
     let untested = if is_example && !untested.is_empty() {
-        format!("{} guarantees (see checks.csv)", untested.len())
+        counted(untested.len(), "guarantee")
     } else {
         grouped(untested).into_iter().map(describe).join(", ")
     };
