@@ -5,7 +5,8 @@
 //! keeps up with a leader that is slow or paused.
 //!
 //! The leader is *established* for such a follower once one of those fetches has started at the log end, or once they
-//! span a whole lag time. Before that, the leader may still remove the follower for its past.
+//! span a whole lag time. Before that, the leader may still remove the follower for its past. The first fetch from
+//! a new leader is never enough; the model has the probe `new-leader` for that time.
 
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
@@ -51,6 +52,9 @@ struct Follower {
     /// When a fetch last started at the log end; 0 if none has.
     at_log_end: TimeMs,
     streak: Option<Streak>,
+    /// It was outside the ISR when the epoch began, and has not fetched since. So `offset` says nothing. A late
+    /// proposal from before the leader's restart can still add it.
+    is_unknown: bool,
 }
 
 impl Follower {
@@ -69,13 +73,15 @@ impl Follower {
             self.at_log_end = now;
         }
         let established_at = match self.streak {
-            _ if is_idle => now,
+            // A rule may compare a fetch with the previous one, which a new leader lacks.
+            _ if is_idle && known.log_end_offset >= 0 => now,
             Some(it) if offsets.start >= it.log_end && it.lasts(known, now, lag_time) => {
                 it.established_at
             }
             _ => now + lag_time,
         };
         self.offset = self.offset.max(offsets.start);
+        self.is_unknown = false;
         self.streak = (offsets.end >= log_end).then_some(Streak {
             established_at,
             last_fetch: now,
@@ -118,6 +124,7 @@ impl Membership {
             Follower {
                 offset: leader.follower(slot).log_end_offset.max(committed),
                 passed_at: clock_ms(now),
+                is_unknown: !leader.isr().contains(slot),
                 ..Follower::default()
             }
         };
@@ -253,13 +260,19 @@ impl Monitor {
     ) {
         let membership = &self.partitions[partition].membership;
         let Follower {
-            offset, passed_at, ..
+            offset,
+            passed_at,
+            is_unknown,
+            ..
         } = membership.followers[slot];
+        if is_unknown || high_watermark == 0 {
+            return;
+        }
         if offset < high_watermark && clock_ms(out.now) - passed_at > out.config.leader.lag.time_max
         {
             let violated = Evaluation::Violated(membership.cause.unwrap_or(Cause::Unknown));
             self.record(partition, Property::G1, violated, out.now, out.observer);
-        } else if high_watermark > 0 {
+        } else {
             self.record(
                 partition,
                 Property::G1,
@@ -333,24 +346,29 @@ mod tests {
 
     /// Each fetch has its time, its first and its end offset, and the log end offset. The lag time is 10.
     fn must_stay(fetches: &[[i64; 4]], now: i64) -> bool {
-        let (mut follower, known) = (Follower::default(), &FollowerState::UNKNOWN);
+        let (mut follower, mut known) = (Follower::default(), FollowerState::UNKNOWN);
         for &[at, start, end, log_end] in fetches {
-            follower.on_fetch(start..end, log_end, known, TimeMs(at), TimeMs(10));
+            follower.on_fetch(start..end, log_end, &known, TimeMs(at), TimeMs(10));
+            known.log_end_offset = start;
         }
-        follower.must_stay(known, TimeMs(now), TimeMs(10))
+        follower.must_stay(&known, TimeMs(now), TimeMs(10))
     }
 
     #[test]
     fn a_follower_keeps_up_if_it_reads_everything_twice_per_lag_time() {
         let idle = [0, 3, 3, 3];
-        assert!(must_stay(&[idle, [5, 3, 7, 7]], 10));
+        assert!(!must_stay(&[idle], 1), "a new leader");
+        assert!(must_stay(&[idle, idle, [5, 3, 7, 7]], 10));
         assert!(
-            !must_stay(&[idle, [5, 3, 7, 7]], 11),
+            !must_stay(&[idle, idle, [5, 3, 7, 7]], 11),
             "the next fetch is overdue"
         );
-        assert!(!must_stay(&[idle, [6, 3, 7, 7]], 10), "a late fetch");
-        assert!(!must_stay(&[idle, [5, 3, 6, 7]], 10), "a partial read");
-        assert!(!must_stay(&[idle, [5, 2, 7, 7]], 10), "a lost record");
+        assert!(!must_stay(&[idle, idle, [6, 3, 7, 7]], 10), "a late fetch");
+        assert!(
+            !must_stay(&[idle, idle, [5, 3, 6, 7]], 10),
+            "a partial read"
+        );
+        assert!(!must_stay(&[idle, idle, [5, 2, 7, 7]], 10), "a lost record");
     }
 
     #[test]
