@@ -23,7 +23,6 @@ use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, Sampling, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
-use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::Profile;
 pub use page::{Backend, Start, WORKER, page};
 use playback::Playback;
@@ -350,8 +349,8 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
 /// waits differ by more than a factor of two.
 fn results_differ(details: &Details) -> bool {
     let wait_ns = |run: &RunDetails| {
-        let waits = run.summary.history.overview.iter().map(|it| it.1.wait_max);
-        waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos()
+        let outages = &run.summary.history.outages;
+        outages.wait_max.max(outages.threshold).as_nanos()
     };
     let symptoms = |RunDetails {
                         record, summary, ..

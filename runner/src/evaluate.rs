@@ -177,13 +177,8 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
             Status::Undecided,
             format!("the run ended within its time limit, with the condition false since {since}"),
         ),
-        _ => match result.unseen_stall {
-            Some(stall) => (
-                Status::Undecided,
-                format!(
-                    "a leader committed no record for {stall}, but `writable` shows only outages"
-                ),
-            ),
+        _ => match result.untestable {
+            Some(reason) => (Status::NotTested, reason.to_owned()),
             None if result.is_tested => (Status::Held, format!("{} held{known}", result.text)),
             None => (Status::NotTested, format!("its premise never held{known}")),
         },
@@ -281,6 +276,6 @@ fn is_overloaded(summary: &RunSummary) -> bool {
         && (summary.records_appended as f64) < 0.95 * summary.history.records.offered as f64
         && last_full.is_some_and(|at| at.as_nanos() >= summary.duration_ns / 4 * 3)
         && (summary.bottlenecks().iter()).any(|it| it.kind != LimitKind::Throttle)
-        // An outage explains the waiting records better.
-        && summary.unavailable_max_ns < SECOND_NS
+        // A missing leader or a small ISR explains the waiting records better.
+        && summary.history.outages.impaired.longest().is_zero()
 }

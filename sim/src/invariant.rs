@@ -1,6 +1,6 @@
 //! Invariants that users write: conditions on the state of each partition.
 
-use crate::protocol::expression::{Expression, Quantity, Unit};
+use crate::protocol::expression::{Expression, Operator, Quantity, Unit};
 
 isrlab_protocol::quantities! {
     /// A quantity that an invariant can read.
@@ -8,7 +8,7 @@ isrlab_protocol::quantities! {
         Time, "time", Time, "The time since the start of the run.";
         Faults, "faults", Count, "The number of active faults. A fault that stops a broker is active until that broker starts again. A fault without a length is active only at its own moment.";
         HasLeader, "has_leader", Condition, "The controller has chosen a leader. That broker may be down without the controller knowing.";
-        Writable, "writable", Condition, "The partition can be written with `acks=all`. It is false during the time that `unavailable_ms` counts.";
+        Writable, "writable", Condition, "The partition has no outage: none of its late records is waiting. Unknown if no producer writes to it.";
         Leader, "leader", Count, "The broker id of the controller's leader; -1 without a leader.";
         IsrSize, "isr_size", Count, "The number of replicas in the controller's ISR, including the leader.";
         MinIsr, "min_isr", Count, "The effective `min.insync.replicas` at the controller.";
@@ -45,6 +45,37 @@ pub enum Observed {
     Fault(usize),
 }
 
+impl Observed {
+    /// Whether the scenario sets its value, and not the cluster.
+    fn is_scheduled(self) -> bool {
+        matches!(
+            self,
+            Observed::Fault(_) | Observed::State(StateQuantity::Time | StateQuantity::Faults)
+        )
+    }
+}
+
+/// Replaces each statement about the cluster with the constant that moves `condition` towards `goal`.
+fn assume(condition: &Expression<Observed>, goal: bool) -> Expression<Observed> {
+    match condition {
+        Expression::Not(inner) => Expression::Not(Box::new(assume(inner, !goal))),
+        Expression::Binary(operator @ (Operator::And | Operator::Or), operands) => {
+            Expression::Binary(
+                *operator,
+                Box::new(operands.each_ref().map(|it| assume(it, goal))),
+            )
+        }
+        _ if condition
+            .quantities()
+            .into_iter()
+            .all(Observed::is_scheduled) =>
+        {
+            condition.clone()
+        }
+        _ => Expression::Constant(goal.into(), Unit::Condition),
+    }
+}
+
 impl Quantity for Observed {
     fn unit(self) -> Unit {
         match self {
@@ -73,6 +104,28 @@ pub struct Invariant {
 impl Invariant {
     pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression<Observed>> {
         self.premise.iter().chain([&self.condition])
+    }
+
+    pub(crate) fn reads_outages(&self) -> bool {
+        self.expressions()
+            .flat_map(Expression::quantities)
+            .any(|it| it == Observed::State(StateQuantity::Writable))
+    }
+
+    /// Returns the invariant for a cluster that always behaves as badly as possible, so that only times and faults decide it.
+    ///
+    /// `None` unless it has `within`, and reads both the scenario's schedule and the cluster.
+    pub(crate) fn worst_case(&self) -> Option<Invariant> {
+        let reads = |is_scheduled| {
+            self.expressions()
+                .flat_map(Expression::quantities)
+                .any(|it| it.is_scheduled() == is_scheduled)
+        };
+        (self.within.is_some() && reads(true) && reads(false)).then(|| Invariant {
+            premise: self.premise.as_ref().map(|it| assume(it, true)),
+            condition: assume(&self.condition, false),
+            ..self.clone()
+        })
     }
 
     /// Whether it reads an offset or a number of records.

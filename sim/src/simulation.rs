@@ -6,6 +6,7 @@ use crate::cluster::{
 use crate::confirm::{confirm_causes, fixes};
 use crate::engine::SimTime;
 use crate::history::{CheckerConfig, HistoryChecker, Violation};
+use crate::invariant::Invariant;
 
 /// One run of a cluster. A clone produces the same future events as the original.
 #[derive(Clone)]
@@ -61,6 +62,7 @@ impl Simulation {
     /// If a violation seems to come from a known defect, the run is repeated with that defect fixed. The
     /// cause is `unknown` if the violation stays. The observer gets no events of a repetition, and
     /// `keep_going` gets the time of the end. The causes of a run that did not finish are not confirmed.
+    /// A run with outages is also repeated if an invariant reads `writable`.
     ///
     /// # Errors
     /// If a self-check of isrlab failed, in the run or in a repetition.
@@ -71,6 +73,7 @@ impl Simulation {
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
         let (end, mut summary) = self.run_once(options, observer, keep_going)?;
+        let end = self.check_writable(end, &mut summary, keep_going)?;
         if end != RunEnd::Finished {
             return Ok((end, summary));
         }
@@ -101,6 +104,40 @@ impl Simulation {
             Err(Abort::Interrupted) => Ok((RunEnd::Interrupted, summary)),
             Err(Abort::SelfCheck(failure)) => Err(failure),
         }
+    }
+
+    /// Evaluates the invariants that read `writable`, now that the outages are known. Returns how the run ended.
+    fn check_writable(
+        &self,
+        mut end: RunEnd,
+        summary: &mut RunSummary,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Result<RunEnd, Box<SelfCheckFailure>> {
+        let (spec, outages) = (&self.cluster.spec, &summary.history.outages);
+        if end == RunEnd::Finished
+            && spec.invariants.iter().any(Invariant::reads_outages)
+            && !outages.with_missed().longest().is_zero()
+        {
+            let mut repetition = Simulation::new(spec, self.seed).expect("it was valid before");
+            repetition.cluster.set_outages(outages);
+            let keep_going = &mut |_| keep_going(SimTime::ZERO + spec.duration);
+            let repeated;
+            (end, repeated) =
+                repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going)?;
+            if end == RunEnd::Finished {
+                summary.invariants = repeated.invariants;
+            }
+        }
+        let results = spec.invariants.iter().zip(&mut summary.invariants);
+        for (_, result) in results.filter(|(it, _)| it.reads_outages()) {
+            if end != RunEnd::Finished {
+                (result.violation, result.partitions) = (None, 0);
+                result.untestable = Some("the run did not finish");
+            } else if !outages.is_measured {
+                result.untestable = Some("no producer offered a valid record");
+            }
+        }
+        Ok(end)
     }
 
     /// Like [`Self::run`], with the causes that the events suggest.

@@ -27,6 +27,7 @@ mod json_documents;
 mod links;
 mod live;
 mod logs;
+mod outages;
 mod overrides;
 mod page;
 #[cfg(unix)]

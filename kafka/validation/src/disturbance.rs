@@ -108,7 +108,7 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
 #[cfg(test)]
 mod tests {
     use isrlab_sim::engine::{SimDuration, SimTime};
-    use isrlab_sim::history::Stall;
+    use isrlab_sim::history::{Outage, Timelines};
 
     use super::*;
 
@@ -133,13 +133,16 @@ mod tests {
         let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
         let count = |broker, at_ms, longest_gap_ms, response_ms, startup_ms, stalled_at_ms| {
             let mut findings = Findings::default();
-            findings.stalls.push(Stall {
-                partition: 0,
-                from: SimTime::from_millis(stalled_at_ms),
-                until: SimTime::from_millis(20_000),
-                wait_max: SimDuration::from_secs(9),
-                was_blocked: false,
-            });
+            findings.outages.observed = Timelines::new(1);
+            findings.outages.observed.add(
+                0,
+                Outage {
+                    from: SimTime::from_millis(stalled_at_ms),
+                    until: SimTime::from_millis(20_000),
+                    wait_max: SimDuration::from_secs(9),
+                    was_blocked: false,
+                },
+            );
             let events = [(at_ms, Event::Fenced(broker))];
             let applied = Applied {
                 longest_gap_ms,

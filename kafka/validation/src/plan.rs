@@ -251,9 +251,9 @@ impl Plan {
 /// Returns the longest wait of a delayed record before the first fault.
 pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
     let end_ms = faults.first().map_or(u64::MAX, |fault| fault.at_ms);
-    let waits = findings.stalls.iter().map(|stall| {
-        let before_fault_ms = end_ms.saturating_sub(stall.from.as_millis());
-        stall.wait_max.as_millis().min(before_fault_ms)
+    let waits = findings.outages.observed.iter().map(|(_, outage)| {
+        let before_fault_ms = end_ms.saturating_sub(outage.from.as_millis());
+        outage.wait_max.as_millis().min(before_fault_ms)
     });
     waits.max().unwrap_or(0)
 }

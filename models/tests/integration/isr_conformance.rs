@@ -98,6 +98,7 @@ impl Shape {
         };
         ClusterSpec {
             controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
+            outage_threshold: isrlab_sim::history::OUTAGE_THRESHOLD,
             checks_properties: false,
             invariants: Vec::new(),
             lag: LagSpec::default(),

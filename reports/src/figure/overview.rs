@@ -3,7 +3,7 @@
 //! A record is *offered* when the application passes it to a producer.
 
 use isrlab_sim::cluster::Resource;
-use isrlab_sim::history::{DELAY_THRESHOLD, Interval};
+use isrlab_sim::history::Interval;
 use itertools::Itertools;
 
 use super::lanes::bars;
@@ -132,7 +132,7 @@ fn panel(run: &RunDetails) -> Panel {
         })
         .wide(),
         line(run, "not writable", LINES[0], |it| {
-            Some(it.partitions.unavailable.into())
+            Some(it.unavailable.into())
         }),
         line(run, "offline", (INK, "2 2"), |it| {
             Some(it.partitions.offline.into())
@@ -196,19 +196,13 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
 
 /// Builds the strip behind the playground's time slider: the throughput and the state of the cluster, for each profile.
 pub fn slider(details: &Details) -> Figure {
-    const STATES: [(&str, &str); 4] = [
+    const STATES: [(&str, &str); 3] = [
         ("healthy", PALE_BLUE),
         ("under-replicated", BEHIND.0),
-        ("writes wait", "#cc79a7"),
         ("not writable", RED),
     ];
     let state = |it: &Interval| {
-        let holds = [
-            true,
-            it.partitions.under_replicated > 0,
-            it.wait_max > DELAY_THRESHOLD,
-            it.partitions.unavailable > 0,
-        ];
+        let holds = [true, it.partitions.under_replicated > 0, it.unavailable > 0];
         holds.iter().rposition(|&holds| holds)
     };
     let (mut runs, mut series) = (Vec::new(), Vec::new());

@@ -63,7 +63,7 @@ impl<'a> Causes<'a> {
         let count = run.log.layout.partitions.len();
         let mut causes = Causes {
             run,
-            partitions: run.log.partitions(end),
+            partitions: run.log.partitions(run.summary),
             occurrences: vec![Vec::new(); run.spec.faults.len()],
             elections: vec![Vec::new(); count],
             broker_changes: BTreeMap::new(),
@@ -331,8 +331,11 @@ impl<'a> Causes<'a> {
         &self,
         at: u64,
         partition: usize,
-        reason: Unavailability,
+        reason: Option<Unavailability>,
     ) -> Vec<String> {
+        let Some(reason) = reason else {
+            return vec!["A record waits until it is both acknowledged and committed.".to_owned()];
+        };
         match (reason, self.leader(at, partition)) {
             (Unavailability::WaitsForFollower(broker), leader) => because(
                 format!(
@@ -380,12 +383,12 @@ impl<'a> Causes<'a> {
                 .checked_sub(from.max(burst.created.as_nanos()))
         };
         let outages = history
-            .outages
+            .obstacles
             .iter()
             .filter(|it| overlap(it.from_ns, it.until_ns).is_some());
         let outage = outages.max_by_key(|it| {
             (
-                is_under_min && it.reason == Unavailability::UnderMinIsr,
+                is_under_min && it.reason == Some(Unavailability::UnderMinIsr),
                 overlap(it.from_ns, it.until_ns),
             )
         });
@@ -485,15 +488,18 @@ impl<'a> Causes<'a> {
 }
 
 /// Returns whether the leader still acknowledges writes with weaker `acks`.
-pub fn blocks_only_acks_all(reason: Unavailability) -> bool {
+pub fn blocks_only_acks_all(reason: Option<Unavailability>) -> bool {
     matches!(
         reason,
-        Unavailability::UnderMinIsr | Unavailability::WaitsForFollower(_)
+        Some(Unavailability::UnderMinIsr | Unavailability::WaitsForFollower(_))
     )
 }
 
 /// Returns a clause in lower case.
-pub fn describe_outage(reason: Unavailability) -> String {
+pub fn describe_outage(reason: Option<Unavailability>) -> String {
+    let Some(reason) = reason else {
+        return "records are late".to_owned();
+    };
     match reason {
         Unavailability::NoLeader => "no leader".to_owned(),
         Unavailability::LeaderStopped => "the leader is not running".to_owned(),

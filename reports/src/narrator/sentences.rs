@@ -24,8 +24,8 @@ use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
 use crate::run_log::{Append, Burst, Outage, StaleLeader, Write};
 
-/// Shorter outages are omitted, because every leader change causes one.
-const OUTAGE_MIN_NS: u64 = 20_000_000;
+/// Shorter phases of an outage are omitted, because every leader change causes one.
+const PHASE_MIN_NS: u64 = 20_000_000;
 /// Similar errors or retries that are closer together are one step.
 const REPEAT_GAP: SimDuration = SimDuration::from_secs(5);
 /// An ISR change that comes later than this after its proposal also has the time of the proposal.
@@ -647,9 +647,11 @@ impl<'a> Narrator<'a> {
             }
             // Adjacent periods form one outage. A new phase starts when the reason changes.
             for phases in history.joined_outages() {
-                let long = phases
-                    .iter()
-                    .filter(|it| it.until_ns - it.from_ns >= OUTAGE_MIN_NS);
+                // Producers always need a moment to notice that an obstacle has gone.
+                let threshold_ns = self.run.spec.outage_threshold.as_nanos();
+                let long = phases.iter().filter(|it| {
+                    it.until_ns - it.from_ns >= it.reason.map_or(threshold_ns, |_| PHASE_MIN_NS)
+                });
                 for &Outage {
                     from_ns, reason, ..
                 } in long
@@ -669,22 +671,14 @@ impl<'a> Narrator<'a> {
                 }
                 let began = phases[0].from_ns;
                 let ended = phases[phases.len() - 1].until_ns;
-                if ended - began >= OUTAGE_MIN_NS && ended < self.run.summary.duration_ns {
-                    let (text, tone) = match causes.stale_leader(ended, partition) {
-                        Some(_) => (
-                            "the new leader is ready, but producers may still use the old one"
-                                .to_owned(),
-                            Tone::Neutral,
-                        ),
-                        None => (
-                            format!(
-                                "producers can write again, after {}",
-                                duration(ms(ended - began))
-                            ),
-                            Tone::Good,
-                        ),
-                    };
-                    self.add(at(ended), Background, text).tone(tone);
+                let is_open = self.run.summary.history.open_outages.contains(&partition)
+                    && history
+                        .outages
+                        .last()
+                        .is_some_and(|it| it.until_ns == ended);
+                if !is_open {
+                    let text = format!("the outage ends after {}", duration(ms(ended - began)));
+                    self.add(at(ended), Background, text).tone(Tone::Good);
                 }
             }
         }
@@ -713,7 +707,7 @@ impl<'a> Narrator<'a> {
                 .error
                 .map_or("give up".to_owned(), |error| format!("get {error}"));
             let mut batches = plural(burst.count, "batch", "batches");
-            if (burst.until - burst.from).as_nanos() >= OUTAGE_MIN_NS {
+            if (burst.until - burst.from).as_nanos() >= PHASE_MIN_NS {
                 batches += &format!(" until {}", time(ms(burst.until.as_nanos())));
             }
             self.add(burst.from, Background, format!("producers {outcome}"))

@@ -28,7 +28,7 @@ pub struct RunDetails {
 impl RunDetails {
     /// Derives the histories and incidents. `log` must have observed this run of `cell`.
     pub fn new(cell: &Cell, Run { record, summary }: Run, log: RunLog) -> Self {
-        let partitions = log.partitions(summary.duration_ns);
+        let partitions = log.partitions(&summary);
         let faults = log.fault_periods(cell.spec.faults.len(), summary.duration_ns);
         RunDetails {
             incidents: log.incidents_from(&cell.spec, &summary, &partitions, &faults),

@@ -13,10 +13,9 @@ use isrlab_sim::cluster::BrokerChangeKind::{
 };
 use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Change, ClusterSpec, Resource, RunSummary,
+    BrokerChange, BrokerChangeKind, Change, ClusterSpec, Resource, RunSummary, WaitEnd,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
 use itertools::{Itertools, izip};
@@ -66,8 +65,10 @@ pub(crate) struct Episode {
 #[derive(Clone, Default)]
 pub(crate) struct Impact {
     pub time: Range<u64>,
-    /// The longest uninterrupted time in which one partition could not commit.
+    /// The longest outage of one partition.
     pub unavailable_ns: u64,
+    /// The longest uninterrupted time for which the brokers' state explains a wait.
+    explained_ns: u64,
     /// The longest wait of a record; 0 if none was delayed.
     pub wait_ns: u64,
     /// The reasons for the unavailability and the waits, in the order in which they began.
@@ -91,6 +92,7 @@ impl Impact {
     fn add(&mut self, other: &Impact) {
         self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
         self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
+        self.explained_ns = self.explained_ns.max(other.explained_ns);
         self.wait_ns = self.wait_ns.max(other.wait_ns);
         other
             .reasons
@@ -153,17 +155,18 @@ impl RunLog {
                 ..Impact::during(burst.from, burst.until)
             }));
         }
-        for stall in &findings.stalls {
-            let reasons = stall
+        for (partition, outage) in findings.outages.observed.iter() {
+            let reasons = outage
                 .was_blocked
                 .then(|| BUFFER_FULL.to_owned())
                 .into_iter()
                 .collect();
-            let wait_ns = stall.wait_max.as_nanos();
-            impacts[stall.partition].push(Impact {
+            let wait_ns = outage.wait_max.as_nanos();
+            impacts[partition].push(Impact {
+                unavailable_ns: outage.length().as_nanos(),
                 wait_ns,
                 reasons,
-                ..Impact::during(stall.from, stall.until)
+                ..Impact::during(outage.from, outage.until)
             });
         }
         for loss in &findings.losses {
@@ -185,12 +188,7 @@ impl RunLog {
     /// Combines the log of a finished run with the history checker's findings.
     pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
         let faults = self.fault_periods(spec.faults.len(), summary.duration_ns);
-        self.incidents_from(
-            spec,
-            summary,
-            &self.partitions(summary.duration_ns),
-            &faults,
-        )
+        self.incidents_from(spec, summary, &self.partitions(summary), &faults)
     }
 
     pub(super) fn incidents_from(
@@ -208,7 +206,8 @@ impl RunLog {
         let blocked = izip!(&by_partition, names)
             .flat_map(|(episodes, name)| {
                 let waits = episodes.iter().filter(|it| {
-                    it.impact.wait_ns.min(it.impact.unavailable_ns) >= DELAY_THRESHOLD.as_nanos()
+                    it.impact.wait_ns.min(it.impact.explained_ns)
+                        >= spec.outage_threshold.as_nanos()
                 });
                 waits.map(|it| ((&name.topic, it.leaders[0]), it.impact.time.clone()))
             })
@@ -371,27 +370,33 @@ fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Ve
     events
 }
 
-/// Merges the impacts on one partition with its outages and elections.
+/// Merges the impacts on one partition with its elections, and with the obstacles that explain them.
 fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>) -> Vec<Episode> {
-    for outage in history.joined_outages() {
-        let time = outage[0].from_ns..outage[outage.len() - 1].until_ns;
-        let unavailable_ns = time.end - time.start;
-        // Ignore reasons that lasted less than 1 % of the outage, such as a new leader learning of its election.
-        let significant = outage
-            .iter()
-            .filter(|it| (it.until_ns - it.from_ns) * 100 >= unavailable_ns);
-        let mut impact = Impact {
-            time,
-            unavailable_ns,
-            ..Impact::default()
-        };
-        significant.for_each(|it| impact.add_reason(&it.reason.to_string()));
-        impacts.push(impact);
-    }
     impacts.extend(history.leaders[1..].iter().map(|&(at, _)| Impact {
         time: at..at,
         ..Impact::default()
     }));
+    let observed = impacts.len();
+    for obstacles in (history.obstacles).chunk_by(|one, next| one.until_ns == next.from_ns) {
+        let time = obstacles[0].from_ns..obstacles[obstacles.len() - 1].until_ns;
+        let is_near =
+            |it: &Impact| it.time.start <= time.end + EPISODE_GAP_NS && time.start <= it.time.end;
+        if !impacts[..observed].iter().any(is_near) {
+            continue;
+        }
+        let explained_ns = time.end - time.start;
+        // Ignore reasons that lasted less than 1 % of the time, such as a new leader learning of its election.
+        let reasons = obstacles
+            .iter()
+            .filter(|it| (it.until_ns - it.from_ns) * 100 >= explained_ns)
+            .filter_map(|it| Some(it.reason?.to_string()));
+        impacts.push(Impact {
+            time,
+            explained_ns,
+            reasons: reasons.unique().collect(),
+            ..Impact::default()
+        });
+    }
     impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
     impacts.dedup_by(|next, impact| {
         let is_close = next.time.start <= impact.time.end + EPISODE_GAP_NS;
@@ -418,7 +423,7 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
     impacts.into_iter().map(episode).collect()
 }
 
-/// Adds a reason for a loss, and for a wait that is longer than the partition was unavailable.
+/// Adds a reason for a loss, and for a wait that is longer than the brokers' state explains.
 ///
 /// Each fault comes with its periods and the result of [`can_affect`]. `blocked` has the outages of the topic's
 /// partitions with the same leader. `is_oversized` is whether the topic is in [`oversized_topics`].
@@ -432,14 +437,14 @@ fn explain<'a>(
     blocked: &[Range<u64>],
 ) {
     let impact = &mut episode.impact;
-    let threshold = DELAY_THRESHOLD.as_nanos();
-    let has_long_wait = impact.wait_ns > impact.unavailable_ns + threshold;
+    let threshold = summary.history.outages.threshold.as_nanos();
+    let has_long_wait = impact.wait_ns > impact.explained_ns + threshold;
     let has_only_loss =
-        !impact.lost.is_empty() && impact.wait_ns.max(impact.unavailable_ns) < threshold;
-    let after_outage =
-        (partition, impact.time.start + impact.unavailable_ns)..=(partition, impact.time.end);
-    let has_slow_connect =
-        has_long_wait && summary.slow_connects.range(after_outage).next().is_some();
+        !impact.lost.is_empty() && impact.wait_ns.max(impact.explained_ns) < threshold;
+    let [from, until] = [impact.time.start + impact.explained_ns, impact.time.end + 1]
+        .map(|at| (partition, at, WaitEnd::SlowConnect));
+    let ends = summary.wait_ends.range(from..until).map(|it| it.2);
+    let ends = BTreeSet::from_iter(ends.take_while(|_| has_long_wait));
     if has_long_wait && episode.leaders.len() > 1 {
         impact.add_reason("producer waited for the old leader");
     } else if has_only_loss
@@ -498,12 +503,15 @@ fn explain<'a>(
             impact.reasons.clear();
         }
         impact.reasons.splice(0..0, full.into_iter().chain(faults));
-        if has_long_wait && !has_slow_connect && impact.reasons.is_empty() {
+        if has_long_wait && ends.is_empty() && impact.reasons.is_empty() {
             impact.reasons.push(likely_reason(summary, replicas));
         }
     }
-    if has_slow_connect {
-        impact.add_reason("producer waited for a connection (socket.connection.setup.timeout.ms)");
+    for end in ends {
+        match end {
+            WaitEnd::SlowConnect => impact.add_reason("producer waited for a connection"),
+            WaitEnd::Timeout(setting) => impact.add_reason(&format!("{setting} expired")),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The history of each partition and fault, derived from the changes. Times are nanoseconds.
 
-use isrlab_sim::cluster::{Change, IsrChangeKind, Unavailability};
+use isrlab_sim::cluster::{Change, IsrChangeKind, RunSummary, Unavailability};
+use isrlab_sim::history::Timeline;
 
 use super::log::RunLog;
 
@@ -15,8 +16,10 @@ pub struct PartitionHistory {
     pub(crate) unclean_elections: Vec<u64>,
     /// By slot: whether the replica is in the ISR from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
-    /// In order of time. A new one starts whenever the reason changes.
+    /// The outages of the history checker, in order of time. Each is split where its reason changes.
     pub outages: Vec<Outage>,
+    /// The periods in which the brokers' state blocked commits, whether or not a record waited.
+    pub(crate) obstacles: Vec<Outage>,
     /// Only those that lasted at least 100 ms.
     pub stale_leaders: Vec<StaleLeader>,
     /// The number of replicas removed from the ISR. `expands` counts those added.
@@ -35,8 +38,8 @@ pub struct Outage {
     pub from_ns: u64,
     /// The end, which is not part of it.
     pub until_ns: u64,
-    /// It is the same for the whole period.
-    pub reason: Unavailability,
+    /// It is the same for the whole period; `None` if the brokers' state shows none.
+    pub reason: Option<Unavailability>,
 }
 
 /// A period in which a replaced leader still acted as the leader.
@@ -60,6 +63,27 @@ impl PartitionHistory {
     pub(crate) fn joined_outages(&self) -> impl Iterator<Item = &[Outage]> {
         self.outages
             .chunk_by(|one, next| one.until_ns == next.from_ns)
+    }
+
+    /// Adds the outages, with the reasons of the obstacles that they overlap.
+    fn label(&mut self, outages: &Timeline) {
+        for outage in outages.listed() {
+            let (mut from_ns, end_ns) = (outage.from.as_nanos(), outage.until.as_nanos());
+            while from_ns < end_ns {
+                let next = self.obstacles.partition_point(|it| it.until_ns <= from_ns);
+                let (until_ns, reason) = match self.obstacles.get(next) {
+                    Some(it) if it.from_ns <= from_ns => (it.until_ns.min(end_ns), it.reason),
+                    Some(it) => (it.from_ns.min(end_ns), None),
+                    None => (end_ns, None),
+                };
+                self.outages.push(Outage {
+                    from_ns,
+                    until_ns,
+                    reason,
+                });
+                from_ns = until_ns;
+            }
+        }
     }
 
     /// Counts a replica that joined or left the ISR.
@@ -101,8 +125,8 @@ fn simplify<T: Copy + PartialEq>(steps: &mut Vec<(u64, T)>) {
 }
 
 impl RunLog {
-    /// Returns the history of each partition in a run that ended at `end_ns`.
-    pub(crate) fn partitions(&self, end_ns: u64) -> Vec<PartitionHistory> {
+    /// Returns the history of each partition in a finished run.
+    pub(crate) fn partitions(&self, summary: &RunSummary) -> Vec<PartitionHistory> {
         let names = &self.layout.partitions;
         let mut all = Vec::from_iter(names.iter().map(|name| PartitionHistory {
             leaders: vec![(0, name.brokers.first().copied())],
@@ -155,17 +179,23 @@ impl RunLog {
                     history.update_acting(at, |broker| role.leads || broker != role.broker);
                 }
                 Change::Unavailable(it) => {
-                    all[it.partition].outages.push(Outage {
+                    all[it.partition].obstacles.push(Outage {
                         from_ns: it.from.as_nanos(),
                         until_ns: it.until.as_nanos(),
-                        reason: it.reason,
+                        reason: Some(it.reason),
                     });
                 }
                 _ => {}
             }
         }
+        for (history, outages) in all
+            .iter_mut()
+            .zip(&summary.history.outages.observed.partitions)
+        {
+            history.label(outages);
+        }
         for history in &mut all {
-            history.update_acting(end_ns, |_| false);
+            history.update_acting(summary.duration_ns, |_| false);
             simplify(&mut history.leaders);
             history.elections = history.leaders.len() as u64 - 1;
             history.isr.iter_mut().for_each(simplify);

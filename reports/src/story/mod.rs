@@ -140,7 +140,7 @@ fn named_partition(scenario: &Scenario, run: LoggedRun<'_>, check: &Check) -> Op
 
 /// Returns the first of the partitions with the most ISR and leader changes.
 fn most_changed_partition(run: LoggedRun<'_>) -> Option<String> {
-    let histories = run.log.partitions(run.summary.duration_ns);
+    let histories = run.log.partitions(run.summary);
     let index = histories
         .iter()
         .position_min_by_key(|it| Reverse(it.changes()))?;
@@ -246,7 +246,7 @@ fn other_partitions(run: LoggedRun<'_>, shown: usize, violation: Option<&Violati
     if violation.is_some() {
         return format!("{start}, but the result includes {others}.");
     }
-    let mut histories = run.log.partitions(run.summary.duration_ns);
+    let mut histories = run.log.partitions(run.summary);
     histories.remove(shown);
     let shrinks: u64 = histories.iter().map(|it| it.shrinks).sum();
     format!(

@@ -413,7 +413,7 @@ pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), Ru
             records_pending: it.pending,
             under_replicated_partitions: it.partitions.under_replicated,
             offline_partitions: it.partitions.offline,
-            unavailable_partitions: it.partitions.unavailable,
+            unavailable_partitions: it.unavailable,
         })?;
     }
     run.incidents.iter().try_for_each(|incident| {

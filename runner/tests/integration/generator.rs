@@ -7,7 +7,6 @@ use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::cluster::{Change, Event, NoObserver, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::Evidence;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, Profile};
@@ -259,15 +258,9 @@ proptest! {
             .expect("most seeds mutate the parent, and keep its earlier faults");
         // A child without new faults can end before that time.
         let end = child.file().duration.time().min(parent.file().duration.time());
-        // The wait for a follower that copies its log is an outage only in a run with limits, which a later fault can add.
-        let has_same_limits = parent.spec().has_limits() == child.spec().has_limits();
         let [expected, found] = [&parent, &child].map(|case| {
             let mut history = case.record(1).0.history;
             history.retain(|(at, _)| *at <= time && *at < end);
-            history.retain(|(_, fact)| match fact {
-                Fact::Change(Change::Unavailable(_)) | Fact::Evidence(Evidence::StatusChanged { .. }) => has_same_limits,
-                _ => true,
-            });
             history
         });
         let difference = expected.iter().zip(&found).find(|(left, right)| left != right);

@@ -9,7 +9,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, Offset, TermId};
+use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
 use proptest::prelude::*;
 
 use crate::common::*;
@@ -29,8 +29,15 @@ struct NaiveChecker {
     discarded: BTreeSet<RecordId>,
     refused: u64,
     duplicated: u64,
-    /// The producer of each completed record, and how long it waited.
-    waits: Vec<(u32, SimDuration)>,
+    /// When each record got its callback, was first committed, or was lost without a commit.
+    completed: BTreeMap<RecordId, SimTime>,
+    committed: BTreeMap<RecordId, SimTime>,
+    lost: BTreeMap<RecordId, SimTime>,
+    invalid: BTreeSet<RecordId>,
+    /// The acknowledged records that are neither committed nor lost.
+    uncommitted: BTreeSet<RecordId>,
+    /// The offer and the failure of each refused record, by the record that follows it.
+    refusals: BTreeMap<RecordId, Vec<(SimTime, SimTime)>>,
     content: BTreeMap<Position, RecordId>,
     /// Every position at which a leader appended the record.
     copies: BTreeMap<RecordId, Vec<Position>>,
@@ -61,11 +68,12 @@ fn replica(partition: usize, broker: i32) -> Replica {
 }
 
 impl NaiveChecker {
-    fn lead(&mut self, replica: Replica, epoch: i32) {
+    fn lead(&mut self, at: SimTime, replica: Replica, epoch: i32) {
         let latest = &mut self.latest[replica.partition as usize];
         if epoch >= latest.1 {
             *latest = (replica.broker, epoch, None);
         }
+        self.find_lost(at, self.uncommitted.clone());
     }
 
     fn log(&mut self, replica: Replica) -> &mut Vec<Position> {
@@ -83,8 +91,78 @@ impl NaiveChecker {
     }
 
     fn complete(&mut self, at: SimTime, batch: Batch) {
-        self.waits
-            .extend(ids(batch).map(|id| (id.0, at - self.offered[&(id.0, id.1)][id.2 as usize])));
+        self.completed.extend(ids(batch).map(|id| (id, at)));
+    }
+
+    fn reject(&mut self, batch: Batch, error: Option<ProduceError>) {
+        if error.is_some_and(ProduceError::means_invalid_record) {
+            self.invalid.extend(ids(batch));
+        }
+    }
+
+    /// Marks the uncommitted records as lost that were appended, but that the latest leader lacks.
+    fn find_lost(&mut self, at: SimTime, candidates: impl IntoIterator<Item = RecordId>) {
+        for id in candidates {
+            let (leader, _, resigned) = &self.latest[id.1 as usize];
+            let log = resigned.as_ref().or(self.logs.get(&(id.1, *leader)));
+            let has = |copy: &Position| log.and_then(|it| it.get(copy.2 as usize)) == Some(copy);
+            if self.copies.get(&id).is_some_and(|it| !it.iter().any(has))
+                && self.uncommitted.remove(&id)
+            {
+                self.lost.insert(id, at);
+            }
+        }
+    }
+
+    /// Returns the producer, the partition, the start and the end of the wait of each valid record.
+    fn waits(&self, end: SimTime) -> Vec<(u32, u32, SimTime, SimTime)> {
+        let mut waits = Vec::new();
+        for key @ &(producer, partition) in
+            BTreeSet::from_iter(self.offered.keys().chain(self.blocked.keys()))
+        {
+            // The offer, the end, and whether the record failed or was lost.
+            let mut records = Vec::new();
+            let times = self.offered.get(key).map_or(&[][..], |it| it);
+            for number in 0..=times.len() {
+                let id = (producer, partition, number as u64);
+                records.extend(
+                    self.refusals
+                        .get(&id)
+                        .into_iter()
+                        .flatten()
+                        .map(|&(from, until)| (from, until, true)),
+                );
+                let Some(&from) = times.get(number).filter(|_| !self.invalid.contains(&id)) else {
+                    continue;
+                };
+                records.push(
+                    match (
+                        self.completed.get(&id),
+                        self.lost.get(&id),
+                        self.committed.get(&id),
+                    ) {
+                        (Some(&at), ..) if self.failed.contains(&id) => (from, at, true),
+                        (_, Some(&at), _) => (from, at, true),
+                        (Some(&one), _, Some(&other)) => (from, one.max(other), false),
+                        _ => (from, end, false),
+                    },
+                );
+            }
+            records.extend(
+                self.blocked
+                    .get(key)
+                    .into_iter()
+                    .flatten()
+                    .map(|&from| (from, end, false)),
+            );
+            let mut next = end;
+            for series in records.chunk_by(|one, other| one.2 && other.2).rev() {
+                let last = series.iter().map(|it| it.1).max().unwrap();
+                next = if series[0].2 { next.min(last) } else { last };
+                waits.extend(series.iter().map(|it| (producer, partition, it.0, next)));
+            }
+        }
+        waits
     }
 
     fn surviving(&self) -> BTreeSet<Position> {
@@ -135,19 +213,49 @@ impl Observer for NaiveChecker {
                     }
                     RecordEvent::Refused { stream, records } => {
                         let times = self.unblock(stream, records);
-                        self.waits
-                            .extend(times.into_iter().map(|since| (stream.producer, at - since)));
+                        let next = self.offered.get(&key(stream)).map_or(0, Vec::len) as u64;
+                        self.refusals
+                            .entry((stream.producer, stream.partition, next))
+                            .or_default()
+                            .extend(times.into_iter().map(|since| (since, at)));
                         self.refused += u64::from(records);
                     }
                     RecordEvent::Acknowledged { batch, .. } => {
                         self.complete(at, batch);
                         self.acknowledged.extend(ids(batch));
+                        self.uncommitted
+                            .extend(ids(batch).filter(|id| !self.committed.contains_key(id)));
+                        self.find_lost(at, ids(batch));
                     }
-                    RecordEvent::Failed { batch, .. } => {
+                    RecordEvent::Failed { batch, error, .. } => {
+                        self.reject(batch, error);
                         self.complete(at, batch);
                         self.failed.extend(ids(batch));
                     }
-                    RecordEvent::Discarded { batch } => self.discarded.extend(ids(batch)),
+                    RecordEvent::Discarded { batch, error } => {
+                        self.reject(batch, error);
+                        self.discarded.extend(ids(batch));
+                        self.lost.extend(ids(batch).map(|id| (id, at)));
+                    }
+                    RecordEvent::HighWatermark {
+                        replica,
+                        from,
+                        offset,
+                    } => {
+                        let log = self
+                            .logs
+                            .entry((replica.partition, replica.broker))
+                            .or_default();
+                        for position in log
+                            .iter()
+                            .take(offset as usize)
+                            .skip(from.unwrap_or(0) as usize)
+                        {
+                            let id = self.content[position];
+                            self.committed.entry(id).or_insert(at);
+                            self.uncommitted.remove(&id);
+                        }
+                    }
                     RecordEvent::Appended {
                         replica,
                         span,
@@ -164,6 +272,7 @@ impl Observer for NaiveChecker {
                             log.push(position);
                             self.content.insert(position, id);
                         }
+                        self.find_lost(at, ids(batch));
                     }
                     RecordEvent::Expired { partition, span } => {
                         self.expired.extend(positions(partition, span))
@@ -195,10 +304,10 @@ impl Observer for NaiveChecker {
                 ..
             })) => self.elected[partition] = broker,
             Event::Change(Change::Role(it)) if it.leads && !it.is_starting => {
-                self.lead(replica(it.partition, it.broker), it.leader_epoch)
+                self.lead(at, replica(it.partition, it.broker), it.leader_epoch)
             }
             &Event::Evidence(Evidence::LeaderServes { replica, epoch }) => {
-                self.lead(replica, epoch)
+                self.lead(at, replica, epoch)
             }
             Event::Change(Change::Role(it))
                 if !it.leads && self.latest[it.partition].0 == it.broker =>
@@ -283,25 +392,33 @@ proptest! {
             waiting.extend((0..).zip(times).filter(|(at, _)| is_open(&(producer, partition, *at))).map(|(_, time)| (producer, *time)));
         }
         let in_transit = naive.acknowledged.iter().filter(is_in_transit).count();
-        let waits: Vec<_> = waiting.iter().map(|&(producer, since)| (producer, end - since)).chain(naive.waits.clone()).collect();
+        let waits = naive.waits(end);
         let linger = |producer: u32| spec.producers[producer as usize].settings.linger;
+        let mut late = Vec::from_iter(waits.iter().filter(|it| it.3 - it.2 > spec.outage_threshold + linger(it.0)).map(|it| (it.1 as usize, it.2, it.3)));
         let expected = RecordCounts {
-            offered: waits.len() as u64,
+            offered: (waiting.len() + naive.completed.len()) as u64 + naive.refused,
             stored: 0,
             kept: naive.acknowledged.intersection(&kept).count() as u64,
             lost: (naive.acknowledged.difference(&kept).count() - in_transit) as u64,
             failed: naive.failed.len() as u64 + naive.refused,
             pending: (waiting.len() + in_transit) as u64,
             failed_but_written: naive.failed.intersection(&kept).count() as u64,
-            delayed: waits.iter().filter(|&&(producer, wait)| wait > DELAY_THRESHOLD + linger(producer)).count() as u64,
+            delayed: late.len() as u64,
             duplicated: naive.duplicated,
             diverged: found.records.diverged,
             stuck: found.records.stuck,
         };
         prop_assert_eq!(found.records, expected);
-        let overdue = waiting.iter().filter(|&&(producer, since)| end - since > DELAY_THRESHOLD + linger(producer)).count();
+        let overdue = waiting.iter().filter(|&&(producer, since)| end - since > spec.outage_threshold + linger(producer)).count();
         prop_assert!((overdue..=waiting.len()).contains(&(found.records.stuck as usize)));
-        prop_assert_eq!(found.wait_max, waits.into_iter().map(|(_, wait)| wait).max().unwrap_or_default());
+        prop_assert_eq!(found.outages.wait_max, waits.iter().map(|it| it.3 - it.2).max().unwrap_or_default());
+        late.sort_unstable();
+        late.dedup_by(|next, outage| {
+            let overlaps = next.0 == outage.0 && next.1 <= outage.2;
+            outage.2 = if overlaps { outage.2.max(next.2) } else { outage.2 };
+            overlaps
+        });
+        prop_assert_eq!(Vec::from_iter(found.outages.observed.iter().map(|(partition, it)| (partition, it.from, it.until))), late);
         let read_and_lost = naive.read.iter().filter(|(_, position)| !surviving.contains(position)).count();
         prop_assert_eq!((found.reads.lost, found.reads.again), (read_and_lost as u64, naive.read_again));
         let sum = |of: fn(Interval) -> u64| found.overview.iter().map(|(_, interval)| of(interval)).sum::<u64>();

@@ -34,6 +34,7 @@ use isrlab_sim::cluster::spec::{
     replicas_ever,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::OUTAGE_THRESHOLD;
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -177,6 +178,7 @@ impl Blueprint {
             replication,
             profile: profile.clone(),
             duration: self.file.duration.0,
+            outage_threshold: (self.file.outage_threshold).map_or(OUTAGE_THRESHOLD, |it| it.0),
             brokers: self.brokers.clone(),
             topics: timestamps::topics_under(self, &settings, &cluster, &profile)?,
             producers: clients::producers_under(self, &profile)?,

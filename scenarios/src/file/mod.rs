@@ -119,6 +119,10 @@ pub struct ScenarioFile {
     /// Default: about a thousandth of `duration`.
     #[serde(rename = "sample.every")]
     pub sample_every: Option<NonZeroDuration>,
+    /// A partition has an [outage](verdicts.md#outages) while a record waits for longer than this plus
+    /// `linger.ms`. Default: `"1s"`.
+    #[serde(rename = "outage.threshold")]
+    pub outage_threshold: Option<NonZeroDuration>,
     /// Merges up to this many arrivals into one, as a [coarse load](performance.md#coarse-load).
     ///
     /// Bytes per second stay the same, but latencies are not exact. `auto` chooses a factor if the

@@ -87,7 +87,7 @@ fn a_leader_uses_a_new_min_isr_when_it_has_the_metadata() {
             let summary = run(version, faults).summary;
             [
                 summary.history.health.under_min_isr.sum_ns,
-                summary.unavailable_max_ns,
+                summary.history.outages.observed.longest().as_nanos(),
             ]
             .map(|ns| (ns as f64 / 1e9).round())
         };
@@ -113,7 +113,7 @@ fn a_restarted_broker_reads_the_new_min_isr() {
     );
     assert_eq!(run.leaders.last(), Some(&Some(3)));
     // A follower that is faster than its new leader backs off for 1 s.
-    assert!(run.summary.unavailable_max_ns < 2_000_000_000);
+    assert!(run.summary.history.outages.observed.longest().as_nanos() < 2_000_000_000);
 }
 
 #[test]

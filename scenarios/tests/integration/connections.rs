@@ -73,11 +73,27 @@ fn an_outage_includes_the_backoff_of_a_fetcher() {
             "settings = {",
             &format!("settings = {{ request.timeout.ms = '{timeout}s',"),
         );
-        run_text("4.4", &text).summary.unavailable_ns as f64 / 1e9
+        run_text("4.4", &text)
+            .summary
+            .history
+            .outages
+            .observed
+            .total()
+            .as_nanos() as f64
+            / 1e9
     };
     // After 20 s it is outside the ISR, but the high watermark waits for it again.
     for length in [5, 20] {
         assert_eq!((outage(length, 3) - outage(length, 30)).round(), 2.0);
     }
-    assert_eq!(run("4.4", &[]).summary.unavailable_ns, 0);
+    assert_eq!(
+        run("4.4", &[])
+            .summary
+            .history
+            .outages
+            .observed
+            .total()
+            .as_nanos(),
+        0
+    );
 }

@@ -76,7 +76,10 @@ fn a_partition_that_is_never_writable_is_never_healthy() {
         &load("gate", ""),
         "min.insync.replicas=4 compare=kafka-3.3",
     ));
-    assert_eq!(summary.unavailable_max_ns, summary.duration_ns);
+    assert_eq!(
+        summary.history.outages.observed.longest().as_nanos(),
+        summary.duration_ns
+    );
     assert_eq!(summary.history.recovery_time, None);
     assert_eq!(summary.history.violations, []);
 }

@@ -63,7 +63,7 @@ fn a_hold_is_active_only_while_it_has_a_message() {
 fn later_requests_wait_behind_a_held_one() {
     let summary = run("4.4", &[&hold("produce", "at = '10s', for = '5s'")]).summary;
     assert_eq!(summary.produce_errors, Default::default());
-    assert!(!summary.history.stalls.is_empty());
+    assert!(!summary.history.outages.observed.longest().is_zero());
 }
 
 #[test]
@@ -101,6 +101,13 @@ fn a_hold_takes_the_metadata_of_the_election_that_it_follows() {
         "metadata",
         "broker = 'subject', at = '0s', after = 'election', for = '7s'",
     );
-    let outage_s = run("4.4", &[shutdown, &held]).summary.unavailable_max_ns / 1_000_000_000;
+    let outage_s = run("4.4", &[shutdown, &held])
+        .summary
+        .history
+        .outages
+        .observed
+        .longest()
+        .as_nanos()
+        / 1_000_000_000;
     assert_eq!(outage_s, 7);
 }

@@ -123,7 +123,16 @@ fn placement_handles_few_and_uneven_racks() {
 
 #[test]
 fn the_loss_of_a_zone_lasts_one_session_only_with_racks() {
-    let outage_s = |text: &str| run_text("3.7", text).summary.unavailable_max_ns / 1_000_000_000;
+    let outage_s = |text: &str| {
+        run_text("3.7", text)
+            .summary
+            .history
+            .outages
+            .observed
+            .longest()
+            .as_nanos()
+            / 1_000_000_000
+    };
     let with_racks =
         in_zones("kind = 'partition', from = 'rack a', for = '60s'").replace("= 18", "= 90");
     assert!((7..=10).contains(&outage_s(&with_racks)));
@@ -214,7 +223,9 @@ fn waiting_for_full_isrs_keeps_partitions_above_the_minimum() {
                 "{version} {crash}"
             );
             assert!(
-                hasty.unavailable_ns > patient.unavailable_ns || crash,
+                hasty.history.outages.observed.total().as_nanos()
+                    > patient.history.outages.observed.total().as_nanos()
+                    || crash,
                 "{version}"
             );
         }

@@ -74,6 +74,11 @@ impl ProduceError {
             )
     }
 
+    /// Whether a record's size or timestamp caused it, so that a healthy cluster would reject the record too.
+    pub fn means_invalid_record(self) -> bool {
+        !self.is_retriable() && self != ProduceError::OutOfOrderSequenceNumber
+    }
+
     /// Whether a broker only sends it before it appends the batch.
     pub(crate) fn means_not_appended(self) -> bool {
         matches!(

@@ -10,8 +10,9 @@ use super::event::Event;
 use super::network::Envelope;
 use super::observer::{self, Observer};
 use super::spec::{ClusterSpec, Partitioner};
+use super::summary::WaitEnd;
 use crate::engine::{self, SimTime, Streams};
-use crate::history::{Batch, DELAY_THRESHOLD, Evidence, RecordEvent, Stream};
+use crate::history::{Batch, Evidence, RecordEvent, Stream};
 use crate::protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner, Timer,
 };
@@ -326,6 +327,13 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    fn end_wait(&mut self, partition: u32, end: WaitEnd) {
+        let (now, ends) = (self.now, &mut self.stats().wait_ends);
+        if ends.len() < 100_000 {
+            ends.insert((partition as usize, now.as_nanos(), end));
+        }
+    }
+
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
     fn count_failure(&mut self) {
         self.stats().requests_failed += u64::from(self.sockets.callbacks.is_none());
@@ -394,10 +402,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn awaited_connection(&mut self, partition: u32, since: SimTime) {
-        let (now, waits) = (self.now, &mut self.stats().slow_connects);
-        if now - since >= DELAY_THRESHOLD && waits.len() < 100_000 {
-            waits.insert((partition as usize, now.as_nanos()));
+        if self.now - since >= self.cx.environment.monitor.outage_threshold {
+            self.end_wait(partition, WaitEnd::SlowConnect);
         }
+    }
+
+    fn timed_out(&mut self, partition: u32, setting: &'static str) {
+        self.end_wait(partition, WaitEnd::Timeout(setting));
     }
 
     fn leader_epoch_fell(&mut self, partition: u32) {
@@ -438,6 +449,9 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.stats().produce_errors.count(error);
+        if error == ProduceError::RequestTimedOut {
+            self.timed_out(batch.partition, "request.timeout.ms");
+        }
         let is_uncertain = matches!(
             error,
             ProduceError::RequestTimedOut | ProduceError::NetworkException
@@ -481,6 +495,8 @@ impl ProducerEffects for ClientEffects<'_, '_> {
                 records: 0..0,
                 error: Some(ProduceError::RequestTimedOut),
             });
+        } else {
+            self.timed_out(partition, "max.block.ms");
         }
         self.stats().requests += 1;
         self.count_failure();

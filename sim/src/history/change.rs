@@ -100,7 +100,7 @@ pub enum Change {
         /// The leader epoch of the record on `leader`.
         epoch_on_leader: i32,
     },
-    /// Reported when the period ends.
+    /// The brokers' state kept a partition from committing. Reported when the period ends. It explains an outage, but does not measure one.
     Unavailable(Unavailable),
     /// A step in the lifecycle of a broker.
     Broker(BrokerChange),
@@ -178,7 +178,7 @@ pub struct BrokerChange {
     pub kind: BrokerChangeKind,
 }
 
-/// A period in which a partition could not be written with acks=all, for one reason.
+/// A period in which the brokers' state kept a partition from committing, for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Unavailable {
     /// The index of the partition, counted across all topics.
@@ -216,7 +216,7 @@ pub enum Unavailability {
     /// The new leader has not received its election yet.
     #[strum(to_string = "new leader not ready")]
     LeaderNotReady,
-    /// The leader takes more than a second to handle a produce request.
+    /// The leader takes longer than `outage.threshold` to handle a produce request.
     #[strum(to_string = "leader slow")]
     LeaderSlow,
     /// Fewer in-sync replicas than `min.insync.replicas`.

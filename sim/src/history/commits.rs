@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use super::DELAY_THRESHOLD;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::ProduceError;
 
@@ -75,6 +74,7 @@ impl Commits {
         end: SimTime,
         pending_since: Option<SimTime>,
         has_uncommitted: bool,
+        threshold: SimDuration,
     ) -> Uncommitted {
         let appended_at = has_uncommitted.then(|| self.appended_at.unwrap_or(self.committed_at));
         let periods = self
@@ -83,7 +83,7 @@ impl Commits {
             .copied()
             .chain(appended_at.map(|at| (at, end)));
         let stalls = periods.map(|(from, until)| until - from.max(self.committed_at).max(ready_at));
-        let is_late = |since: SimTime| end - since.max(self.committed_at) > DELAY_THRESHOLD;
+        let is_late = |since: SimTime| end - since.max(self.committed_at) > threshold;
         Uncommitted {
             stall: stalls.max().unwrap_or_default(),
             is_waiting: self.failed_at > self.committed_at

@@ -74,6 +74,9 @@ pub enum RecordEvent {
     Discarded {
         /// The producer's numbers of the records.
         batch: Batch,
+        /// The broker's reason, if it handled the batch.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        error: Option<ProduceError>,
     },
     /// A consumer received records.
     Read {
@@ -339,8 +342,8 @@ pub struct Status {
     pub is_at_min_isr: bool,
     /// It has no leader (`OfflinePartitionsCount`).
     pub is_offline: bool,
-    /// A failure keeps it from committing records.
-    pub is_unavailable: bool,
+    /// It is offline, or its leader is stopped, paused or not leading yet.
+    pub is_leaderless: bool,
     /// During a reassignment, the number of old and new replicas outside the ISR.
     pub reassignment_backlog: Option<u8>,
     /// The reassignment lists a replica as both added and removed.
@@ -349,12 +352,7 @@ pub struct Status {
 
 impl Status {
     pub(super) fn is_failing(self) -> bool {
-        self.missing_replicas > 0 || self.is_offline || self.is_unavailable
-    }
-
-    /// Includes a full ISR that is smaller than `min.insync.replicas`.
-    pub(super) fn is_unwritable(self) -> bool {
-        self.is_unavailable || self.is_under_min_isr && self.missing_replicas == 0
+        self.missing_replicas > 0 || self.is_leaderless || self.is_offline
     }
 
     /// Whether a replica is missing from the ISR, or is being added to it.

@@ -4,7 +4,8 @@
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
 use super::{
-    Allowance, Cause, Evaluation, Evaluations, Health, LatencyQuantiles, Overview, Recovery, Stall,
+    Allowance, Cause, Evaluation, Evaluations, Health, LatencyQuantiles, Outages, Overview,
+    Recovery,
 };
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
@@ -33,12 +34,13 @@ pub struct Findings {
     pub latency_by_acks: Vec<(Acks, LatencyQuantiles)>,
     /// The latencies if failed and stuck records wait forever (`u64::MAX`); `None` without such records.
     pub latency_at_worst: Option<LatencyQuantiles>,
-    /// The longest wait of any record: until it was acknowledged or failed, or until the run ended.
-    pub wait_max: SimDuration,
-    /// The periods in which delayed records were waiting; by partition, then by time.
-    pub stalls: Vec<Stall>,
-    /// The elapsed time in which any delayed record was waiting.
-    pub stalled: SimDuration,
+    /// The waits of records, and the periods in which they were late.
+    pub outages: Outages,
+    /// The partitions whose outage never ended: a late record still waits, or the last records of a producer
+    /// failed or were lost, and nothing shows that the next one would succeed.
+    pub open_outages: Vec<usize>,
+    /// The longest time in which one partition had no running leader.
+    pub leaderless_max: SimDuration,
     /// How long partitions lacked in-sync replicas.
     pub health: Health,
     /// Whether the cluster recovered after the last fault, or why that was not tested.
@@ -75,7 +77,7 @@ pub struct RecordCounts {
     pub stuck: u64,
     /// Failed records that are in the final log anyway.
     pub failed_but_written: u64,
-    /// Records that waited for longer than [`super::DELAY_THRESHOLD`] plus `linger.ms`.
+    /// Late records: they waited for longer than [`super::CheckerConfig::outage_threshold`] plus `linger.ms`.
     pub delayed: u64,
     /// Records that a leader appended although its log already had them.
     pub duplicated: u64,

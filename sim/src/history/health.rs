@@ -3,9 +3,6 @@
 use super::Status;
 use crate::engine::{SimDuration, SimTime};
 
-/// Outages shorter than this do not count for the recovery time, because every election causes one.
-const OUTAGE_MIN: SimDuration = SimDuration::from_millis(100);
-
 /// Numbers of partitions at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PartitionCounts {
@@ -15,8 +12,6 @@ pub struct PartitionCounts {
     pub(crate) under_min_isr: u32,
     /// `OfflinePartitionsCount`.
     pub offline: u32,
-    /// They cannot commit records.
-    pub unavailable: u32,
 }
 
 /// The time that partitions spent in one state.
@@ -41,10 +36,8 @@ pub struct Health {
     /// `AtMinIsrPartitionCount`.
     at_min_isr_count: u32,
     counted_until: SimTime,
-    /// The number of partitions that are under-replicated, offline or unavailable.
+    /// The number of partitions that are under-replicated, offline or under `min.insync.replicas`.
     pub unhealthy: u32,
-    /// When `unhealthy` last rose from 0.
-    unhealthy_since: SimTime,
     /// When all partitions last became healthy.
     healed_at: SimTime,
     /// The number of partitions with a replica that is out of sync.
@@ -88,7 +81,6 @@ impl Health {
         });
         update(&mut self.at_min_isr_count, |status| status.is_at_min_isr);
         update(&mut self.counts.offline, |status| status.is_offline);
-        update(&mut self.counts.unavailable, Status::is_unwritable);
         update(&mut self.out_of_sync, Status::is_out_of_sync);
         if status.is_out_of_sync() {
             self.first_out_of_sync.get_or_insert(at);
@@ -97,12 +89,10 @@ impl Health {
         }
         let before = self.unhealthy;
         update(&mut self.unhealthy, |status| {
-            status.is_failing() || status.is_unwritable()
+            status.missing_replicas > 0 || status.is_offline || status.is_under_min_isr
         });
-        match (before, self.unhealthy) {
-            (0, 1..) => self.unhealthy_since = at,
-            (1.., 0) if at - self.unhealthy_since >= OUTAGE_MIN => self.healed_at = at,
-            _ => {}
+        if before > 0 && self.unhealthy == 0 {
+            self.healed_at = at;
         }
     }
 

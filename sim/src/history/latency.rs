@@ -1,5 +1,9 @@
 //! Quantiles of a latency in constant memory.
 
+use super::acks_log::ACKS;
+use crate::engine::SimDuration;
+use crate::protocol::Acks;
+
 /// Each power of two is divided into 2^10 buckets, as in an HdrHistogram with three digits.
 const PRECISION_BITS: u32 = 10;
 /// The number of buckets in a page.
@@ -147,6 +151,36 @@ impl LatencyRecorder {
             p99_ns,
             p999_ns,
             max_ns,
+        }
+    }
+}
+
+/// The times from `send` to the producer's callback, indexed by `acks` in the order of `ACKS`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Latencies {
+    pub acknowledged: [LatencyRecorder; ACKS.len()],
+    /// The long latencies of records that failed or are pending.
+    pub unacknowledged: [LatencyRecorder; ACKS.len()],
+}
+
+impl Latencies {
+    #[inline(always)]
+    pub(super) fn add(&mut self, acks: Acks, latency: SimDuration, records: u32) {
+        self.acknowledged[acks as usize].record(latency.as_nanos(), records.into());
+    }
+
+    /// Counts failed or pending records, if they are slower than `limit` or than every acknowledged
+    /// record. Faster ones would make the latencies look better.
+    pub(super) fn add_unacknowledged(
+        &mut self,
+        acks: Acks,
+        limit: SimDuration,
+        latency: SimDuration,
+        records: u32,
+    ) {
+        let slowest_ns = self.acknowledged[acks as usize].max_ns();
+        if latency > limit || (1..latency.as_nanos()).contains(&slowest_ns) {
+            self.unacknowledged[acks as usize].record(latency.as_nanos(), records.into());
         }
     }
 }

@@ -56,6 +56,12 @@ impl Log {
             .any(|ours| ours.term == span.term)
     }
 
+    /// Whether it has the last record of `span`.
+    pub(crate) fn has_end_of(&self, span: Span) -> bool {
+        let start = span.end - 1;
+        self.overlaps(Span { start, ..span })
+    }
+
     /// Returns the offsets below `end` at which the logs have different records, as pairs of
     /// `[span in self, span in other]`.
     pub(crate) fn differences<'a>(

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::reader::Reader;
 use super::replicas::Replicas;
 use super::{Batch, Span};
+use crate::engine::SimTime;
 use crate::protocol::Offset;
 
 /// Maps the records of a mirror's stream to the records of its source.
@@ -69,6 +70,8 @@ pub(super) struct MirrorHistory {
     pub reached: Offset,
     /// A record number. The producer has given up on all unsent records below it.
     pub failed_end: u64,
+    /// When a batch last got its outcome. A mirror with a backlog keeps its buffer full, so its records wait only from then on.
+    pub progress_at: SimTime,
 }
 
 impl MirrorHistory {

@@ -1,6 +1,6 @@
 //! The whole cluster over time, in a fixed number of intervals.
 
-use super::PartitionCounts;
+use super::{PartitionCounts, Timelines};
 use crate::engine::{SimDuration, SimTime};
 
 const INTERVALS_MAX: u64 = 300;
@@ -47,6 +47,8 @@ pub struct Interval {
     waits: u64,
     /// The maximum of each partition count during the interval.
     pub partitions: PartitionCounts,
+    /// The number of partitions that had an outage during the interval.
+    pub unavailable: u32,
 }
 
 impl Interval {
@@ -118,12 +120,26 @@ impl Overview {
         interval.wait_sum += u128::from(wait.as_nanos()) * u128::from(records);
     }
 
+    pub(super) fn add_outages(&mut self, outages: &Timelines) {
+        for timeline in outages
+            .partitions
+            .iter()
+            .filter(|it| !it.listed().is_empty())
+        {
+            for (index, interval) in (0..).zip(&mut self.intervals) {
+                let start = SimTime::ZERO + self.interval * index;
+                let next = timeline.next(start);
+                interval.unavailable +=
+                    u32::from(next.is_some_and(|it| it.from < start + self.interval));
+            }
+        }
+    }
+
     /// Raises the current interval's maxima to at least `counts`.
     pub(super) fn add_counts(&mut self, counts: PartitionCounts) {
         let highest = &mut self.current().partitions;
         highest.under_replicated = highest.under_replicated.max(counts.under_replicated);
         highest.under_min_isr = highest.under_min_isr.max(counts.under_min_isr);
         highest.offline = highest.offline.max(counts.offline);
-        highest.unavailable = highest.unavailable.max(counts.unavailable);
     }
 }

@@ -1,6 +1,6 @@
 //! Checks that the cluster recovers after the last fault.
 //!
-//! A partition is unhealthy if it is under-replicated, offline or not writable. The quiet time is
+//! A partition is unhealthy if it is under-replicated or has no running leader. The quiet time is
 //! the time without faults after which every partition must be healthy, and every reassignment complete.
 //! A healthy partition must then commit the valid records that are offered.
 
@@ -80,7 +80,7 @@ struct PartitionHealth {
 }
 
 fn can_commit(status: Status) -> bool {
-    !(status.is_offline || status.is_unavailable || status.is_under_min_isr)
+    !(status.is_offline || status.is_leaderless || status.is_under_min_isr)
 }
 
 impl PartitionHealth {
@@ -207,11 +207,20 @@ impl RecoveryCheck {
         self.last_fault_end.filter(|_| !self.is_fault_active())
     }
 
+    /// Returns since when a partition has had a running leader and enough members; `SimTime::MAX` if it lacks them.
+    pub(crate) fn led_since(&self, partition: usize) -> SimTime {
+        let health = &self.partitions[partition];
+        if can_commit(health.status) {
+            health.writable_since
+        } else {
+            SimTime::MAX
+        }
+    }
+
     /// Returns since when nothing has kept a partition from committing records; `SimTime::MAX` if something does.
     pub(crate) fn ready_at(&self, partition: usize) -> SimTime {
-        let health = &self.partitions[partition];
-        let quiet_since = self.quiet_since().filter(|_| can_commit(health.status));
-        quiet_since.map_or(SimTime::MAX, |since| since.max(health.writable_since))
+        self.quiet_since()
+            .map_or(SimTime::MAX, |since| since.max(self.led_since(partition)))
     }
 
     /// Returns the result, and the partitions that did not recover, each with the cause.

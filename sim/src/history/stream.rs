@@ -104,6 +104,11 @@ impl StreamHistory {
         &mut self.open[index]
     }
 
+    /// Returns the appends of a batch without an outcome.
+    pub(crate) fn spans(&mut self, batch: Batch) -> SmallVec<[Span; 1]> {
+        self.copies(batch).spans.clone()
+    }
+
     pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
         self.copies(batch).is_uncertain = true;
     }

@@ -626,7 +626,10 @@ fn a_fault_can_target_the_current_leader() {
     assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
     // It leads two partitions, and the leaders of four wait for it.
     assert_eq!(
-        (summary.unavailable_ns, summary.unavailable_max_ns),
+        (
+            summary.history.outages.observed.total().as_nanos(),
+            summary.history.outages.observed.longest().as_nanos()
+        ),
         (12_000_000_000, 2_000_000_000)
     );
 }

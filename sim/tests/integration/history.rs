@@ -38,6 +38,8 @@ impl Script {
         let checker = HistoryChecker::new(CheckerConfig {
             duration: ms(100_000),
             quiet_time: ms(60_000),
+            outage_threshold: ms(1_000),
+            observes_commits: true,
             partitions: vec![PartitionInfo {
                 brokers: vec![1, 2, 3],
                 min_insync_replicas: 2,

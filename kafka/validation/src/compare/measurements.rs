@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Findings, Stall};
+use isrlab_sim::history::{Findings, Timelines};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use serde_json::Value;
@@ -111,10 +111,12 @@ impl Measurements {
         if spec.lag.mirrors.is_empty() {
             set("records_read_again", reads.again.into());
         }
-        set("produce_wait_ms_max", findings.wait_max.as_millis().into());
+        // Recordings have the time until each callback, because real clients do not see commits.
+        let waits = findings.overview.iter().map(|it| it.1.wait_max.as_millis());
+        set("produce_wait_ms_max", waits.max().unwrap_or(0).into());
         set("retried_errors", list(&self.errors, ", ").into());
         set("exited_nodes", list(&self.exited, ",").into());
-        self.close_open_gaps(&findings.stalls, SimTime::ZERO + spec.duration);
+        self.close_open_gaps(&findings.outages.observed, SimTime::ZERO + spec.duration);
         let gaps = longest_gaps(&self.acks, None);
         set("ack_gap_ms_worst", gaps.last().copied().into());
         if gaps.len() > 1 {
@@ -163,15 +165,15 @@ impl Measurements {
     }
 
     /// Adds empty deliveries, so that the waits before a partition's first acknowledgement and after its last count as gaps.
-    fn close_open_gaps(&mut self, stalls: &[Stall], end: SimTime) {
-        for stalls in stalls.chunk_by(|one, other| one.partition == other.partition) {
-            let partition = stalls[0].partition;
+    fn close_open_gaps(&mut self, all: &Timelines, end: SimTime) {
+        for (partition, timeline) in all.partitions.iter().enumerate() {
+            let outages = timeline.listed();
             let empty = |at: SimTime| Delivery {
                 at_ms: (at.min(end).as_millis() as i64 - self.warm_up_ms).max(0),
                 partition,
                 records: 0,
             };
-            let Some(first) = stalls.iter().find(|it| empty(it.until).at_ms > 0) else {
+            let Some(first) = outages.iter().find(|it| empty(it.until).at_ms > 0) else {
                 continue;
             };
             let start = empty(first.from);
@@ -179,7 +181,7 @@ impl Measurements {
             if first_ack.is_none_or(|ack| start.at_ms < ack.at_ms) {
                 self.acks.insert(0, start);
             }
-            self.acks.push(empty(stalls[stalls.len() - 1].until));
+            self.acks.push(empty(outages[outages.len() - 1].until));
         }
     }
 
@@ -245,14 +247,15 @@ mod tests {
                 });
             }
             let [from, until] = stall_ms.map(SimTime::from_millis);
-            let stall = Stall {
-                partition: 0,
+            let outage = isrlab_sim::history::Outage {
                 from,
                 until,
                 wait_max: until - from,
                 was_blocked: false,
             };
-            measured.close_open_gaps(&[stall], SimTime::from_secs(10));
+            let mut outages = Timelines::new(1);
+            outages.add(0, outage);
+            measured.close_open_gaps(&outages, SimTime::from_secs(10));
             longest_gaps(&measured.acks, None)
         };
         assert_eq!(gaps(&[7_000, 7_100], [2_000, 7_000]), [5_000]);

@@ -15,12 +15,12 @@ use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{Change, Event, LeaderChange, LocalRoleChange, Observer, Truncation};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{
-    Allowance, Batch, Evidence, Findings, HistoryChecker, RecordEvent, Removal, Replica, Span,
-    Status, Stream,
+    Allowance, Batch, CheckerConfig, Evidence, Findings, HistoryChecker, RecordEvent, Removal,
+    Replica, Span, Status, Stream,
 };
 use isrlab_sim::protocol::log::History;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, Offset, TermId};
+use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
 
 use crate::clients::{ClientEvent, ClientOutput};
 use crate::metadata::{LeaderStart, PartitionMetadata, PartitionState};
@@ -60,7 +60,10 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     events.retain(|(time_ms, _)| *time_ms <= end);
     events.sort_by_key(|(time_ms, _)| *time_ms);
     let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
-    let mut checker = HistoryChecker::new(plan.checker.clone());
+    let mut checker = HistoryChecker::new(CheckerConfig {
+        observes_commits: false,
+        ..plan.checker.clone()
+    });
     for (time_ms, event) in &events {
         checker.event(time(*time_ms), event);
     }
@@ -239,6 +242,7 @@ impl<'a> PartitionHistory<'a> {
             if record.is_in_transit && record.sent_ms + TRANSIT_MS < self.now {
                 self.emit(RecordEvent::Discarded {
                     batch: record.batch,
+                    error: None,
                 });
             }
         }
@@ -322,7 +326,7 @@ impl<'a> PartitionHistory<'a> {
                     RecordEvent::Failed {
                         batch,
                         is_uncertain,
-                        error: None,
+                        error: invalid_record(event.detail),
                         age_ns: 0,
                     }
                     .into(),
@@ -543,6 +547,7 @@ impl<'a> PartitionHistory<'a> {
             replication_factor: replication_factor as u8,
             missing_replicas: replication_factor.saturating_sub(state.isr.len()) as u8,
             is_offline: state.leader.is_none(),
+            is_leaderless: state.leader.is_none(),
             ..Status::default()
         };
         let partition = self.partition;
@@ -643,6 +648,21 @@ impl<'a> PartitionHistory<'a> {
     fn emit(&mut self, event: impl Into<Event<'static>>) {
         self.events.push((self.now, event.into()));
     }
+}
+
+/// Returns the error behind the text of a producer's exception, if it rejects the record itself.
+fn invalid_record(exception: &str) -> Option<ProduceError> {
+    let errors = [
+        ("RecordTooLargeException", ProduceError::RecordTooLarge),
+        (
+            "RecordBatchTooLargeException",
+            ProduceError::RecordListTooLarge,
+        ),
+        ("InvalidTimestampException", ProduceError::InvalidTimestamp),
+    ];
+    errors
+        .into_iter()
+        .find_map(|(name, error)| exception.contains(name).then_some(error))
 }
 
 /// Returns the keys of a log by offset.

@@ -154,16 +154,17 @@ fn bystanders(run: &RunDetails) -> Option<String> {
             .positions(|was| *was)
             .map(topic),
     );
-    let stalls = run
+    let outages = run
         .summary
         .history
-        .stalls
+        .outages
+        .observed
         .iter()
-        .filter(|it| !recovering.is_empty() && !recovering.contains(topic(it.partition)));
-    let longest = stalls.clone().max_by_key(|stall| stall.wait_max)?;
-    let more = stalls.map(|stall| topic(stall.partition)).unique().count() - 1;
+        .filter(|it| !recovering.is_empty() && !recovering.contains(topic(it.0)));
+    let (partition, longest) = outages.clone().max_by_key(|it| it.1.wait_max)?;
+    let more = outages.map(|it| topic(it.0)).unique().count() - 1;
     let topics = human::listed(
-        [topic(longest.partition).clone()]
+        [topic(partition).clone()]
             .into_iter()
             .chain((more > 0).then(|| counted(more, "more topic"))),
     );

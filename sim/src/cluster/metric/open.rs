@@ -1,8 +1,8 @@
 //! Waits that had not ended when the run did. See "Open waits" in docs/reference/verdicts.md.
 
-use super::{Metric, MetricValue, count, nanos};
+use super::{Metric, MetricValue, count};
 use crate::cluster::summary::RunSummary;
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::SimTime;
 use crate::history::Recovery;
 use crate::protocol::Acks;
 
@@ -27,23 +27,8 @@ impl Metric {
             });
         }
         let (records, value) = (summary.history.records, (self.value)(summary)?.as_f64());
-        let stall_ns = summary.commit_stall_max_ns;
         let plus = |more| count(value as u64 + more);
         let (worst, reason) = match self.name {
-            // A short `delivery.timeout.ms` would otherwise hide an outage of any length.
-            "produce_wait_ms_max" | "produce_stalled_ms" if records.failed > 0 => (
-                nanos(summary.unavailable_max_ns.max(stall_ns))
-                    .filter(|_| !summary.ends_unavailable),
-                "records failed, and did not wait for the end of an outage".into(),
-            ),
-            // These metrics count outages by their reasons, and a slow follower is none of them.
-            "unavailable_ms" | "unavailable_ms_max" => {
-                let stall = SimDuration::from_millis(stall_ns / 1_000_000);
-                (
-                    nanos(stall_ns),
-                    format!("a leader committed no record for {stall}"),
-                )
-            }
             "records_failed" | "requests_failed" => (
                 plus(records.stuck),
                 "records were still waiting when the run ended".into(),

@@ -1,41 +1,25 @@
-//! When a partition cannot be written with `acks=all`, and why.
+//! The status of each partition, and the obstacles to writes that the brokers' state shows.
+//!
+//! An obstacle only labels an outage in reports. The history checker finds outages from the records.
 
 use super::{Monitor, Reporter, View};
 use crate::cluster::observer::{BrokerChangeKind, Change, Unavailability, Unavailable};
 use crate::cluster::spec::FaultKind;
 use crate::engine::SimTime;
-use crate::history::{DELAY_THRESHOLD, Evidence, Status};
+use crate::history::{Evidence, Status};
 use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 use crate::protocol::profile::Defect;
 
-/// A period in which a partition cannot be written.
+/// A state that keeps a partition from committing records.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Outage {
-    began: SimTime,
-    reason: Unavailability,
-    /// The outage has been reported up to this time. `reason` applies from here on.
+pub(super) struct Obstacle {
+    pub reason: Unavailability,
+    /// It has been reported up to this time. `reason` applies from here on.
     since: SimTime,
     /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
-    pub ends: SimTime,
-}
-
-/// Returns the wait after which a condition becomes true, by exponential search; `None` if it stays false for 49 days.
-fn time_until(is_true_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
-    let mut high = (0..=32)
-        .map(|power| 1 << power)
-        .find(|&ms| is_true_after(TimeMs(ms)))?;
-    let mut low = high / 2;
-    while high - low > 1 {
-        let middle = (low + high) / 2;
-        if is_true_after(TimeMs(middle)) {
-            high = middle;
-        } else {
-            low = middle;
-        }
-    }
-    Some(TimeMs(high))
+    ends: SimTime,
 }
 
 impl Monitor {
@@ -84,7 +68,7 @@ impl Monitor {
     }
 
     /// Marks the leader of these batches as slow if its request handler stays busy for more than
-    /// `DELAY_THRESHOLD`. `until` is when the handler finishes; `None` if it has finished.
+    /// the outage threshold. `until` is when the handler finishes; `None` if it has finished.
     pub(super) fn on_handled(
         &mut self,
         batches: &[ProduceBatch],
@@ -93,7 +77,7 @@ impl Monitor {
         now: SimTime,
     ) {
         let slow = until
-            .filter(|&until| until - now > DELAY_THRESHOLD)
+            .filter(|&until| until - now > self.outage_threshold)
             .map(|until| (broker, until));
         for batch in batches {
             let slow_leader = &mut self.partitions[batch.partition].slow_leader;
@@ -131,8 +115,8 @@ impl Monitor {
         }
     }
 
-    /// Returns why a partition is unavailable, and the value for `Outage::ends`.
-    pub(super) fn outage_reason(
+    /// Returns why a partition is unavailable, and the value for `Obstacle::ends`.
+    pub(super) fn find_obstacle(
         &self,
         view: &View<'_>,
         partition: PartitionIndex,
@@ -154,9 +138,7 @@ impl Monitor {
             Ok(host) if is_under_min_isr(view.replica_on(host)) => Unavailability::UnderMinIsr,
             Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
             Ok(host) => {
-                return self
-                    .awaited_follower(view, partition, host, now)
-                    .filter(|_| record.has_acks_all);
+                return self.awaited_follower(view, partition, host, now);
             }
         };
         Some((reason, SimTime::MAX))
@@ -211,10 +193,8 @@ impl Monitor {
                     && !view.replica(partition, slot).is_following()
                 || view.replica(partition, slot).is_stalled()
                 || view.network.cannot_fetch(id, leader.broker);
-            // The leader also waits for a follower outside the ISR that was caught up recently. One that
-            // copies a lost log needs a noticeable time only with limits.
-            let is_copying = self.has_limits
-                && awaited_slots.without(state.isr()).contains(slot)
+            // The leader also waits for a follower outside the ISR that was caught up recently.
+            let is_copying = awaited_slots.without(state.isr()).contains(slot)
                 && (0..state.high_watermark()).contains(&follower_state.log_end_offset);
             let resumes = if cannot_fetch || is_copying {
                 SimTime::MAX
@@ -231,10 +211,8 @@ impl Monitor {
             } else if !awaited_slots.contains(slot) {
                 return None;
             } else if settings.rules.custom.is_some() {
-                // `state` lacks the fetches of an idle partition.
-                let idle = follower_state.last_caught_up - state.follower(slot).last_caught_up;
-                time_until(|wait| !state.awaited(&settings, clock + wait - idle).contains(slot))
-                    .map_or(SimTime::MAX, after)
+                // The next rise of the high watermark ends it.
+                SimTime::MAX
             } else {
                 after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
             };
@@ -256,29 +234,18 @@ impl Monitor {
             .extend(hosted.map(|replica| replica.partition()));
         for index in 0..self.changed_partitions.len() {
             let partition = self.changed_partitions[index];
-            let current = self.outage_reason(view, partition, now);
-            let outage = self.partitions[partition].outage;
-            if current != outage.map(|outage| (outage.reason, outage.ends)) {
-                self.report_outage(partition, out);
-                let record = &mut self.partitions[partition];
-                // An outage continues if the next one begins at the time at which it ends.
-                let last = outage
-                    .map(|outage| (outage.began, outage.ends.min(now)))
-                    .or(record.last_outage);
-                let began = last
-                    .filter(|&(_, ended)| ended == now)
-                    .map_or(now, |(began, _)| began);
-                record.outage = current.map(|(reason, ends)| Outage {
-                    began,
+            let current = self.find_obstacle(view, partition, now);
+            let obstacle = self.partitions[partition].obstacle;
+            if current != obstacle.map(|obstacle| (obstacle.reason, obstacle.ends)) {
+                self.report_obstacle(partition, out);
+                self.partitions[partition].obstacle = current.map(|(reason, ends)| Obstacle {
                     reason,
                     since: now,
                     ends,
                 });
-                record.last_outage = last;
-                self.touch_availability(partition);
             }
             self.emit_min_isr(view, partition, out);
-            self.emit_status(partition, out);
+            self.emit_status(view, partition, out);
         }
         if self.interest.states {
             self.changed_states.extend(&self.changed_partitions);
@@ -288,16 +255,22 @@ impl Monitor {
     }
 
     /// Emits `StatusChanged` if the partition's status differs from the last one emitted.
-    pub(super) fn emit_status(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
+    pub(super) fn emit_status(
+        &mut self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        out: &mut Reporter<'_>,
+    ) {
         let minimum = self.min_insync_replicas(out.config, partition);
         let record = &mut self.partitions[partition];
         let missing_replicas = record
             .replication_factor
             .saturating_sub(record.isr.len() as u32) as u8;
-        // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
-        let is_failure = |outage: Outage| {
-            outage.ends == SimTime::MAX
-                && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
+        let is_running = |slot: usize| {
+            let host = view.config.partitions[partition].hosts[slot];
+            !view.machines[host.broker.index()].is_paused()
+                && view.brokers[host.broker.index()].is_serving()
+                && view.replica_on(host).state().is_leading()
         };
         let (adding, removing) = (record.adding, record.removing);
         let outside_isr = record.replicas.without(record.isr);
@@ -318,7 +291,7 @@ impl Monitor {
             is_under_min_isr: (record.isr.len() as u32) < minimum,
             is_at_min_isr: record.isr.len() as u32 == minimum,
             is_offline: record.leader.is_none(),
-            is_unavailable: record.outage.is_some_and(is_failure),
+            is_leaderless: !record.leader.is_some_and(is_running),
         };
         let old = std::mem::replace(&mut record.status, status);
         if old.reassignment_backlog.is_none()
@@ -336,25 +309,19 @@ impl Monitor {
         }
     }
 
-    /// Counts and reports the part of the current outage that has not been reported yet.
-    pub(super) fn report_outage(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
-        let Some(outage) = &mut self.partitions[partition].outage else {
+    /// Reports the part of the current obstacle that has not been reported yet.
+    pub(super) fn report_obstacle(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
+        let Some(obstacle) = &mut self.partitions[partition].obstacle else {
             return;
         };
-        let Outage {
-            began,
+        let Obstacle {
             reason,
             since,
             ends,
-        } = *outage;
+        } = *obstacle;
         let until = out.now.min(ends);
-        outage.since = until;
+        obstacle.since = until;
         if since < until {
-            self.stats.unavailable_ns += (until - since).as_nanos();
-            self.stats.unavailable_max_ns = self
-                .stats
-                .unavailable_max_ns
-                .max((until - began).as_nanos());
             out.emit(Change::Unavailable(Unavailable {
                 partition: partition.index(),
                 from: since,

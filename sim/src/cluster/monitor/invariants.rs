@@ -7,21 +7,24 @@
 //!
 //! An unknown quantity has the range of all values. `a && b` is thus false if `a` is false, whether
 //! or not `b` is known.
+//!
+//! An outage begins with the offer of a record that turns out to be late. So `writable` is not known
+//! while a run lasts. It counts as true, and a run with outages is repeated with [`Monitor::set_outages`].
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::partition::HW_STALL_THRESHOLD;
 use super::{Monitor, PartitionRecord, View};
 use crate::cluster::observer::BrokerChangeKind;
 use crate::cluster::spec::ClusterSpec;
 use crate::cluster::summary::{InvariantResult, InvariantViolation};
 use crate::engine::{SimDuration, SimTime};
+use crate::history::{Outages, Timeline};
 use crate::invariant::{Invariant, Observed, StateQuantity};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::expression::{Expression, Operator, Quantity, Unit};
 use crate::protocol::node::{Config, Event, Host, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::{Offset, ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
+use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 
 /// The lowest and the highest value that an expression can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +71,6 @@ mod group {
     pub(crate) const LEADER_LOG: u8 = 1;
     pub(crate) const FETCH: u8 = 2;
     pub(crate) const FOLLOWER_LOG: u8 = 4;
-    pub(crate) const AVAILABILITY: u8 = 8;
     pub(crate) const ALL: u8 = u8::MAX;
 
     /// Returns the groups whose events change a quantity. Those of [`ALL`] change every quantity.
@@ -79,7 +81,6 @@ mod group {
             Lag => LEADER_LOG | FETCH,
             Offset | SinceCaughtUp => FETCH,
             FollowerLeo => FOLLOWER_LOG,
-            Writable => AVAILABILITY | LEADER_LOG,
             _ => 0,
         }
     }
@@ -96,7 +97,7 @@ enum Reason {
     Fetched(i32),
     Replicated(i32),
     Appended,
-    Availability,
+    Outage,
     Metadata(i32),
     Truncated(i32),
     Resigned(i32),
@@ -116,7 +117,6 @@ impl Reason {
             Reason::HighWatermark | Reason::Appended => group::LEADER_LOG,
             Reason::IdleFetch | Reason::Fetched(_) => group::FETCH,
             Reason::Replicated(_) => group::FOLLOWER_LOG,
-            Reason::Availability => group::AVAILABILITY,
             _ => group::ALL,
         }
     }
@@ -135,7 +135,7 @@ impl Reason {
             Reason::Truncated(id) => format!("broker {id} truncated its log"),
             Reason::Resigned(id) => format!("broker {id} stopped leading"),
             Reason::BecameLeader(id) => format!("broker {id} began to lead"),
-            Reason::Availability => "an outage began or ended".to_owned(),
+            Reason::Outage => "an outage began".to_owned(),
             Reason::Isr => "the ISR or the replicas changed".to_owned(),
             Reason::MinIsr => "min.insync.replicas changed".to_owned(),
             Reason::Elected(Some(id)) => format!("the controller elected broker {id}"),
@@ -188,8 +188,8 @@ struct Reading<'a> {
     span_ms: i64,
     /// The bounds cover the fetches that skip the partition.
     with_idle_fetches: bool,
-    /// `writable` is false, whether or not there is an outage.
-    assumes_outage: bool,
+    /// `None` if no producer writes to the partition.
+    writable: Option<bool>,
 }
 
 impl Reading<'_> {
@@ -246,14 +246,7 @@ impl Reading<'_> {
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
-            Writable if self.assumes_outage => return Bounds::FALSE,
-            Writable => {
-                let last = self.now + SimDuration::from_millis(self.span_ms as u64);
-                return Bounds(
-                    record.is_writable(self.now).into(),
-                    record.is_writable(last).into(),
-                );
-            }
+            Writable => return self.writable.map_or(Bounds(0, 1), Bounds::exactly),
             Faults => Some(self.faults.iter().filter(|it| it.is_active()).count() as i64),
             HasLeader => Some(record.leader.is_some().into()),
             Leader => Some(record.leader.map_or(-1, |slot| self.id(slot).into())),
@@ -340,7 +333,7 @@ impl Reading<'_> {
         let mut values = Vec::new();
         for quantity in quantities(invariant).chain([Leader, HighWatermark, Leo]) {
             let value = match (self.value(Observed::State(quantity)), quantity.unit()) {
-                (Bounds::UNKNOWN, _) => "unknown".to_owned(),
+                (Bounds(low, high), _) if low < high => "unknown".to_owned(),
                 (Bounds(-1, _), _) if quantity == Leader => "none".to_owned(),
                 (Bounds(value, _), Unit::Condition) => (value != 0).to_string(),
                 // Kafka writes 0 and −1 as the time for "never".
@@ -383,6 +376,16 @@ fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
 /// When and why a condition with `within` became false, by slot.
 type Failing = [Option<(SimTime, Reason)>; REPLICAS_MAX];
 
+/// The purpose of a [`Check`]. A `usize` is the index of the user's invariant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Own,
+    /// It checks [`Invariant::worst_case`]. If that holds, the invariant could not have failed.
+    WorstCase(usize),
+    /// It also counts the periods that the load may have missed as outages.
+    WithMissed(usize),
+}
+
 /// One invariant and its results so far.
 #[derive(Clone, Debug)]
 struct Check {
@@ -395,15 +398,32 @@ struct Check {
     is_violated: Vec<bool>,
     /// By partition; empty without `within`.
     failing: Vec<Failing>,
-    /// By partition: the start of an open stall, and the committed offset; see [`Check::track_stall`].
-    /// Empty unless the invariant reads `writable`.
-    stalled_since: Vec<Option<(SimTime, Offset)>>,
-    /// The longest such stall up to the last evaluation.
-    stall_max: SimDuration,
+    /// By partition; empty unless [`Monitor::set_outages`] has set them.
+    outages: Vec<Timeline>,
+    role: Role,
     result: InvariantResult,
 }
 
 impl Check {
+    fn new(invariant: &Invariant, role: Role, partitions: usize) -> Self {
+        use StateQuantity::{SinceCaughtUp, Time};
+        Check {
+            groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
+            is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
+            reads_time: quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp)),
+            is_violated: vec![false; partitions],
+            failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
+            outages: Vec::new(),
+            role,
+            result: InvariantResult {
+                name: invariant.name.clone(),
+                text: invariant.text.clone(),
+                ..InvariantResult::default()
+            },
+            invariant: invariant.clone(),
+        }
+    }
+
     /// Evaluates it for a partition, and lowers `watch.due` to the time of its next evaluation.
     /// `is_due` means that all events of this time have happened.
     #[inline]
@@ -414,7 +434,19 @@ impl Check {
             (true, None) => record.replicas,
             (true, Some(leader)) => record.replicas.without(ReplicaSet::only(leader)),
         };
-        self.track_stall(reading, slots, watch);
+        let mut reason = watch.reason;
+        if let Some(outage) = (self.outages.get(partition.index())).and_then(|it| it.next(now)) {
+            let is_writable = now < outage.from;
+            reading.writable = Some(is_writable);
+            watch.due = watch.due.min(if is_writable {
+                outage.from
+            } else {
+                outage.until
+            });
+            if now == outage.from {
+                reason = reason.max(Reason::Outage);
+            }
+        }
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
         for slot in slots.iter() {
             reading.slot = slot;
@@ -425,10 +457,10 @@ impl Check {
                 Truth::Fails => {
                     self.result.is_tested = true;
                     let Some(within) = &self.invariant.within else {
-                        return self.violate(&reading, watch.reason.describe(reading.faults));
+                        return self.violate(&reading, reason.describe(reading.faults));
                     };
                     let earlier = previous.as_ref().and_then(|failing| failing[slot]);
-                    let (since, reason) = earlier.unwrap_or((now, watch.reason));
+                    let (since, reason) = earlier.unwrap_or((now, reason));
                     let within = SimDuration::from_millis(reading.bounds(within).0.max(0) as u64);
                     if is_due && now >= since + within {
                         let reason = reason.describe(reading.faults);
@@ -439,37 +471,6 @@ impl Check {
                     watch.due = watch.due.min(since + within);
                 }
             }
-        }
-    }
-
-    /// Measures for how long the leader commits nothing while an outage would make the invariant fail.
-    ///
-    /// Such a stall blocks writes too, but `writable` stays true unless a failure explains it.
-    fn track_stall(&mut self, mut reading: Reading<'_>, slots: ReplicaSet, watch: &mut Watch) {
-        let (now, index, record) = (reading.now, reading.partition.index(), reading.record);
-        let Some(previous) = self.stalled_since.get_mut(index) else {
-            return;
-        };
-        let (since, committed) = previous.take().unwrap_or((now, record.committed));
-        self.stall_max = self.stall_max.max(now - since);
-
-        reading.assumes_outage = true;
-        let would_fail = |slot| self.truth(&Reading { slot, ..reading }, watch) == Truth::Fails;
-        // A new leader's high watermark can rise to the old one without committing a record.
-        let is_still_waiting = record.committed == committed
-            && reading.leader.is_some_and(|(_, leader)| {
-                let log = leader.log();
-                log.high_watermark < log.log_end_offset && committed <= log.log_end_offset
-            });
-        let blocked_since = match record.leader {
-            // An outage continues a stall, also under another leader.
-            _ if !record.is_writable(now) => since,
-            _ if record.has_acks_all && is_still_waiting => since,
-            Some(leader) if record.has_acks_all => since.max(record.behind_since[leader]),
-            _ => return,
-        };
-        if blocked_since <= now && slots.iter().any(would_fail) {
-            self.stalled_since[index] = Some((blocked_since, record.committed));
         }
     }
 
@@ -524,10 +525,10 @@ pub(super) struct InvariantChecker {
     /// By partition.
     watches: Vec<Watch>,
     touched: Vec<PartitionIndex>,
-    /// Each partition that is due before `never`.
+    /// Each partition that is due at some time.
     queue: BTreeSet<(SimTime, u32)>,
-    /// A time after the end of the run.
-    never: SimTime,
+    /// By partition.
+    has_producers: Vec<bool>,
     /// The partitions with [`Watch::watches_fetches`].
     watching: Vec<PartitionIndex>,
     /// The number of fetches up to the previous event.
@@ -537,38 +538,30 @@ pub(super) struct InvariantChecker {
 impl InvariantChecker {
     /// Returns `None` if the cluster has no invariants.
     pub(crate) fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
-        use StateQuantity::{SinceCaughtUp, Time, Writable};
-        let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| Check {
-            groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
-            is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
-            reads_time:
-                quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp | Writable)),
-            is_violated: vec![false; partitions],
-            failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
-            stalled_since: if quantities(invariant).any(|it| it == Writable) {
-                vec![None; partitions]
-            } else {
-                Vec::new()
-            },
-            stall_max: SimDuration::ZERO,
-            result: InvariantResult {
-                name: invariant.name.clone(),
-                text: invariant.text.clone(),
-                ..InvariantResult::default()
-            },
-            invariant: invariant.clone(),
-        }));
+        let invariants = spec.invariants.iter();
+        let worst_cases = invariants.clone().enumerate().filter_map(|(index, it)| {
+            Some(Check::new(
+                &it.worst_case()?,
+                Role::WorstCase(index),
+                partitions,
+            ))
+        });
+        let own = invariants.map(|it| Check::new(it, Role::Own, partitions));
+        let checks = Vec::from_iter(own.chain(worst_cases));
         let groups = checks.iter().map(|it| it.groups).reduce(|a, b| a | b)?;
         let faults = spec.faults.iter().map(|fault| ActiveFault {
             name: fault.name.clone(),
             occurrences: 0,
             stopped: Vec::new(),
         });
-        let never = SimTime::ZERO + spec.duration + SimDuration::from_nanos(1);
+        let mut has_producers = vec![false; partitions];
+        for stream in spec.streams() {
+            has_producers[stream.partition as usize] = true;
+        }
         let watch = Watch {
             touched: 0,
             reason: Reason::Time,
-            due: never,
+            due: SimTime::MAX,
             watches_fetches: false,
         };
         let mut checker = Box::new(InvariantChecker {
@@ -578,7 +571,7 @@ impl InvariantChecker {
             watches: vec![watch; partitions],
             touched: Vec::new(),
             queue: BTreeSet::new(),
-            never,
+            has_producers,
             watching: Vec::new(),
             fetches: 0,
         });
@@ -628,7 +621,7 @@ impl InvariantChecker {
             now,
             span_ms: 0,
             with_idle_fetches: false,
-            assumes_outage: false,
+            writable: self.has_producers[partition].then_some(true),
         };
         let watch = &mut self.watches[partition];
         let before = *watch;
@@ -651,26 +644,25 @@ impl InvariantChecker {
     }
 
     /// Returns the results. All partitions that are due must have been evaluated.
-    fn results(&self, end: SimTime, config: &Config) -> Vec<InvariantResult> {
-        let lag_time_ms = config.leader.lag.time_max.as_millis();
-        let results = self.checks.iter().map(|check| {
+    fn results(&self) -> Vec<InvariantResult> {
+        let mut results = Vec::new();
+        for check in &self.checks {
             let open = check.failing.iter().flatten().flatten();
-            let within = check.invariant.within.as_ref();
-            let within_ms = within.map_or(0, |it| it.evaluate(&|_| lag_time_ms));
-            let limit = SimDuration::from_millis(within_ms.max(0) as u64).max(HW_STALL_THRESHOLD);
-            let oldest_open = check.stalled_since.iter().flatten().min();
-            // A stall that has not ended can exceed any limit.
-            let open_stall = oldest_open
-                .map(|&(since, _)| end - since)
-                .filter(|&it| it > HW_STALL_THRESHOLD);
-            let stall = open_stall.max((check.stall_max > limit).then_some(check.stall_max));
-            InvariantResult {
-                unseen_stall: stall.map(|it| SimDuration::from_millis(it.as_millis())),
-                open: open.map(|&(since, _)| since).min(),
-                ..check.result.clone()
+            match (check.role, &check.result.violation) {
+                (Role::Own, _) => results.push(InvariantResult {
+                    open: open.map(|&(since, _)| since).min(),
+                    ..check.result.clone()
+                }),
+                (Role::WorstCase(index), None) if results[index].is_tested => {
+                    results[index].untestable = Some("its premise never lasted for its time limit");
+                }
+                (Role::WithMissed(index), Some(_)) => {
+                    results[index].untestable = Some(Outages::MISSED)
+                }
+                _ => {}
             }
-        });
-        results.collect()
+        }
+        results
     }
 }
 
@@ -731,9 +723,27 @@ impl Monitor {
         checker.touch(partition, reason);
     }
 
-    pub(super) fn touch_availability(&mut self, partition: PartitionIndex) {
-        if let Some(checker) = &mut self.invariants {
-            checker.touch(partition, Reason::Availability);
+    /// Sets the times at which `writable` is false. Call it before the first event.
+    pub(crate) fn set_outages(&mut self, outages: &Outages) {
+        let Some(checker) = &mut self.invariants else {
+            return;
+        };
+        for index in 0..checker.checks.len() {
+            let check = &mut checker.checks[index];
+            if !check.invariant.reads_outages() {
+                continue;
+            }
+            let with_missed = Check {
+                outages: outages.with_missed().partitions,
+                role: Role::WithMissed(index),
+                ..check.clone()
+            };
+            if !with_missed.outages.iter().all(Timeline::is_complete) {
+                check.result.untestable =
+                    Some("a partition had too many outages to check each one");
+            }
+            check.outages.clone_from(&outages.observed.partitions);
+            checker.checks.push(with_missed);
         }
     }
 
@@ -784,7 +794,7 @@ impl Monitor {
         while let Some(mut checker) = self.invariants.take_if(has_work) {
             if let Some((due, partition)) = checker.queue.pop_first() {
                 let partition = PartitionIndex(partition);
-                checker.watches[partition].due = checker.never;
+                checker.watches[partition].due = SimTime::MAX;
                 checker.evaluate(self, view, partition, due, true);
             }
             self.invariants = Some(checker);
@@ -800,7 +810,7 @@ impl Monitor {
         self.check_due(view, now + SimDuration::from_nanos(1));
         self.invariants
             .as_ref()
-            .map_or_else(Vec::new, |it| it.results(now, view.config))
+            .map_or_else(Vec::new, |it| it.results())
     }
 }
 

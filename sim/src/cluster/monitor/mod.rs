@@ -25,15 +25,14 @@ use super::machine::Machine;
 use super::network::{Envelope, Network, Peer};
 use super::observer::{
     self, BrokerChange, BrokerChangeKind, Change, Interest, IsrAuthor, LeaderChange,
-    LocalRoleChange, Observer, Step, StepKind, Truncation,
+    LocalRoleChange, Observer, Step, StepKind, Truncation, Unavailability,
 };
 use super::spec::ClusterSpec;
 use super::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::change::BrokerIds;
 use crate::history::{
-    self, Batch, Cause, DELAY_THRESHOLD, Evaluation, Evaluations, Evidence, RecordEvent, Span,
-    Stream,
+    self, Batch, Cause, Evaluation, Evaluations, Evidence, RecordEvent, Span, Stream,
 };
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -91,8 +90,8 @@ pub(super) struct Monitor {
     /// The results that the history checker has got.
     reported: Evaluations,
     checks_properties: bool,
-    /// The result of [`ClusterSpec::has_limits`].
-    has_limits: bool,
+    /// See [`ClusterSpec::outage_threshold`].
+    pub outage_threshold: SimDuration,
     /// `None` unless the cluster has invariants.
     invariants: Option<Box<InvariantChecker>>,
     /// Whether a fault needs the events of records. If not, faults get only changes.
@@ -148,17 +147,9 @@ impl Monitor {
         let leaders = config.partitions.iter().map(|partition| {
             brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
         });
-        let mut partitions: Vec<_> = leaders
+        let partitions: Vec<_> = leaders
             .map(|leader| PartitionRecord::new(leader, config))
             .collect();
-        for Stream {
-            producer,
-            partition,
-        } in spec.streams()
-        {
-            partitions[partition as usize].has_acks_all |=
-                spec.producers[producer as usize].settings.acks == Acks::All;
-        }
         let mut stats = RunSummary::default();
         stats.lag.partition_interval = spec.lag.partition_interval;
         stats.lag.last_sample = spec.lag.last_sample;
@@ -167,7 +158,7 @@ impl Monitor {
             stats,
             backlog: catch_up::BacklogReadings::new(spec.duration),
             checks_properties: spec.checks_properties,
-            has_limits: spec.has_limits(),
+            outage_threshold: spec.outage_threshold,
             invariants: InvariantChecker::new(spec, partitions.len()),
             faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
@@ -287,8 +278,8 @@ impl Monitor {
                 ..LeaderChange::default()
             }));
             out.emit(Evidence::LeaderServes { replica, epoch });
-            self.emit_status(partition, out);
-            if self.outage_reason(view, partition, out.now).is_some() {
+            self.emit_status(view, partition, out);
+            if self.find_obstacle(view, partition, out.now).is_some() {
                 self.changed_partitions.push(partition);
             }
         }
@@ -368,7 +359,7 @@ impl Monitor {
                     record.behind_since[replica.slot()] = now;
                 }
                 // A custom rule can stop waiting for a follower for other reasons than time.
-                if config.profile.custom.is_some() && !record.is_writable(now) {
+                if config.profile.custom.is_some() && record.obstacle.is_some() {
                     self.changed_partitions.push(replica.partition());
                 }
                 out.emit(RecordEvent::HighWatermark {
@@ -392,7 +383,13 @@ impl Monitor {
                 stats.lag_messages_max = stats.lag_messages_max.max(log.log_end_offset - offset);
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
-                    if self.has_limits {
+                    // The leader may begin or cease to wait for this follower.
+                    let follower = self.ids[config.partitions[partition].hosts[slot].broker];
+                    let is_obstacle = (self.partitions[partition].obstacle)
+                        .is_some_and(|it| it.reason == Unavailability::WaitsForFollower(follower));
+                    let is_recent = lag_ms(*state.follower(slot), now)
+                        .is_some_and(|age| age <= config.leader.lag.time_max);
+                    if is_obstacle != (is_recent && offset < log.high_watermark) {
                         self.changed_partitions.push(partition);
                     }
                     // With the fix for KAFKA-19996, reaching a frozen high watermark is not enough.
@@ -886,8 +883,7 @@ impl Monitor {
                     .consumers
                     .gap_max_ns
                     .max((now - up_to_date).as_nanos());
-                self.stats.consumers.ends_in_gap |= now - up_to_date > DELAY_THRESHOLD
-                    || !self.partitions[partition].is_writable(now);
+                self.stats.consumers.ends_in_gap |= now - up_to_date > self.outage_threshold;
             }
         }
         let out = &mut Reporter {
@@ -900,10 +896,10 @@ impl Monitor {
             if self.interest.divergence {
                 self.compare_logs(view, partition, out);
             }
-            self.report_outage(partition, out);
+            self.report_obstacle(partition, out);
             self.record_pending_change(view, partition, now);
             let state = &self.partitions[partition];
-            if !state.is_writable(now) {
+            if state.status.is_leaderless {
                 self.stats.ends_unavailable = true;
                 self.stats.ends_stalled |= state.behind_since.iter().any(|&at| at < SimTime::MAX);
             }
@@ -940,6 +936,7 @@ fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
     if batch.acks == Acks::None {
         out.emit(RecordEvent::Discarded {
             batch: records_of(batch),
+            error: batch.error,
         });
     }
 }

@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use super::availability::Outage;
+use super::availability::Obstacle;
 use super::membership::Membership;
 use super::removal::Progress;
 use super::{Monitor, Reporter, View};
@@ -24,7 +24,7 @@ use crate::protocol::profile::Defect;
 use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
-pub(super) const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
+const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
 /// The monitor's state of one partition. The fields that each batch changes come first.
 #[derive(Clone, Debug, Default)]
@@ -94,15 +94,11 @@ pub(super) struct PartitionRecord {
     has_unclean_isr: bool,
     /// A role or the ISR has changed since its logs were last compared.
     pub needs_comparison: bool,
-    /// A producer with `acks=all` writes to it.
-    pub has_acks_all: bool,
     /// The last status that was reported to the history.
     pub status: Status,
     /// A broker that takes more than a second for a produce request, and when it is done.
     pub slow_leader: Option<(BrokerId, SimTime)>,
-    pub outage: Option<Outage>,
-    /// The start and the end of the latest outage.
-    pub last_outage: Option<(SimTime, SimTime)>,
+    pub obstacle: Option<Obstacle>,
 }
 
 /// An ISR change that has not been reported yet.
@@ -151,11 +147,6 @@ impl PartitionRecord {
         is_completion && eligible.intersection(replicas).len() < before.min(required)
     }
 
-    /// Whether it can be written with `acks=all` at `time`, if nothing happens until then.
-    pub(crate) fn is_writable(&self, time: SimTime) -> bool {
-        self.outage.is_none_or(|outage| outage.ends <= time)
-    }
-
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub(crate) fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
         let since = std::mem::replace(&mut self.behind_since[slot], SimTime::MAX);
@@ -164,9 +155,6 @@ impl PartitionRecord {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
             stats.hw_stall_max_ns = stats.hw_stall_max_ns.max(length);
-            if self.has_acks_all && self.leader == Some(slot) {
-                stats.commit_stall_max_ns = stats.commit_stall_max_ns.max(length);
-            }
         }
     }
 }

@@ -42,6 +42,8 @@ pub struct ClusterSpec {
     pub replication: ReplicationSettings,
     /// The length of the run in virtual time.
     pub duration: SimDuration,
+    /// A record is late, and its partition has an outage, if it waits for longer than this plus `linger.ms`.
+    pub outage_threshold: SimDuration,
     /// The brokers; ids are unique.
     pub brokers: Vec<BrokerSpec>,
     /// The topics; names are unique.

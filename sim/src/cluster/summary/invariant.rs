@@ -1,6 +1,6 @@
 //! The results of the invariants that users write.
 
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::SimTime;
 
 /// The result of one [`Invariant`](crate::invariant::Invariant) in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,8 +15,8 @@ pub struct InvariantResult {
     pub was_undecided: bool,
     /// The start of the oldest `within` period that was open at the end.
     pub open: Option<SimTime>,
-    /// The longest time without commits that could violate it if it counted as an outage; above 1 s.
-    pub unseen_stall: Option<SimDuration>,
+    /// Why the run could not have shown a violation, as a clause.
+    pub untestable: Option<&'static str>,
     /// The first violation.
     pub violation: Option<InvariantViolation>,
     /// The number of partitions that violated it.

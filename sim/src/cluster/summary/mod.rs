@@ -62,8 +62,6 @@ pub struct RunSummary {
     pub ends_before_election: bool,
     /// Whether a high watermark was stalled when the run ended.
     pub ends_stalled: bool,
-    /// The longest stall of a high watermark that blocked `acks=all` writes. Deposed leaders do not count.
-    pub commit_stall_max_ns: u64,
     /// The replicas that are still copying at the end.
     pub catch_up: CatchUp,
     /// When the first replica was removed.
@@ -103,10 +101,6 @@ pub struct RunSummary {
     pub fetches_delayed: u64,
     /// Times the controller gave a partition another leader, or none.
     pub leader_changes: u64,
-    /// Nanoseconds in which a partition could not be written with acks=all, summed over partitions.
-    pub unavailable_ns: u64,
-    /// The longest continuous outage of one partition, nanoseconds.
-    pub unavailable_max_ns: u64,
     /// The longest controlled shutdown, including an unfinished one, nanoseconds.
     pub shutdown_max_ns: u64,
     /// Times a broker was fenced.
@@ -124,8 +118,8 @@ pub struct RunSummary {
     pub resources: Vec<ResourceUsage>,
     /// The replication throttles that held back a replica, in the order of the brokers.
     pub throttled: Vec<ThrottleUsage>,
-    /// The first 100,000 long waits of producers for a connection: the partition, and the end in nanoseconds.
-    pub slow_connects: std::collections::BTreeSet<(usize, u64)>,
+    /// The first 100,000 ends of waits in producers, each with its partition and its time in nanoseconds.
+    pub wait_ends: std::collections::BTreeSet<(usize, u64, WaitEnd)>,
     /// The sum over all topics.
     pub timestamps: TimestampStats,
     /// By topic, in the order of the specification. Topics at the end can be missing.
@@ -138,6 +132,15 @@ pub struct RunSummary {
     pub lag: LagSummary,
     /// Whether the faults had an effect, and the checks anything to test.
     pub exercised: Exercised,
+}
+
+/// An event that ends a wait in a producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WaitEnd {
+    /// An attempt to connect ended after more than the outage threshold.
+    SlowConnect,
+    /// The producer's timeout with this name passed.
+    Timeout(&'static str),
 }
 
 /// The effect of one broker's replication throttle.

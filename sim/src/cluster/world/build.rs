@@ -15,7 +15,7 @@ use crate::cluster::spec::{
 };
 use crate::cluster::timestamps::Timestamps;
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
-use crate::history::{CheckerConfig, Evidence, PartitionInfo, ProducerInfo, RecordEvent};
+use crate::history::{CheckerConfig, Evidence, Outages, PartitionInfo, ProducerInfo, RecordEvent};
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::BrokerEpoch;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
@@ -306,9 +306,16 @@ impl Cluster {
         CheckerConfig {
             duration: spec.duration,
             quiet_time: spec.quiet_time(),
+            outage_threshold: spec.outage_threshold,
+            observes_commits: true,
             partitions: partitions.collect(),
             producers: producers.collect(),
         }
+    }
+
+    /// Gives the invariants the outages of an earlier run with the same seed. Call it before the run.
+    pub(crate) fn set_outages(&mut self, outages: &Outages) {
+        self.environment.monitor.set_outages(outages);
     }
 
     pub(crate) fn emit_initial_state(&mut self, observer: &mut dyn Observer) {

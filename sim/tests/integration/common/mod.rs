@@ -64,6 +64,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
     ClusterSpec {
         controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
         checks_properties: false,
+        outage_threshold: ms(1_000),
         invariants: Vec::new(),
         replication: profile.defaults.without_races(),
         profile,

@@ -102,19 +102,38 @@ impl Producer {
         effects.connect(broker);
     }
 
-    /// Reports the partitions that need a pending attempt to connect, for their leader or for metadata.
+    /// Returns the partitions whose batches need a broker's connection, for their leader or for metadata.
+    fn waiting_for(&self, broker: usize) -> impl Iterator<Item = u32> {
+        let queues = self.queues.partitions.clone().zip(&self.queues.all);
+        queues
+            .filter(move |(_, queue)| {
+                queue.state != QueueState::Empty && [NONE, broker as u32].contains(&queue.leader)
+            })
+            .map(|(partition, _)| partition)
+    }
+
+    /// Reports the end of a pending attempt to connect.
     fn report_attempt(&self, broker: usize, effects: &mut impl ProducerEffects) {
-        let Connection {
-            state, retry_at, ..
-        } = self.connections[broker];
-        for (partition, queue) in self.queues.partitions.clone().zip(&self.queues.all) {
-            if state == State::Connecting
-                && queue.state != QueueState::Empty
-                && [NONE, broker as u32].contains(&queue.leader)
-            {
-                effects.awaited_connection(partition, retry_at);
+        let connection = &self.connections[broker];
+        if connection.state == State::Connecting {
+            for partition in self.waiting_for(broker) {
+                effects.awaited_connection(partition, connection.retry_at);
             }
         }
+    }
+
+    /// Closes a connection because the timeout `setting` has passed.
+    #[cold]
+    fn time_out(
+        &mut self,
+        broker: usize,
+        setting: &'static str,
+        effects: &mut impl ProducerEffects,
+    ) {
+        for partition in self.waiting_for(broker) {
+            effects.timed_out(partition, setting);
+        }
+        self.close(broker, ProduceError::RequestTimedOut, effects);
     }
 
     /// Handles an established connection.
@@ -152,7 +171,13 @@ impl Producer {
         let connection = &self.connections[broker];
         match connection.state {
             State::Closed => self.send_ready(broker, effects),
-            State::Connecting => self.close(broker, ProduceError::RequestTimedOut, effects),
+            // The timeout of the operating system has passed.
+            State::Connecting if !self.settings.rules.has_setup_timeout => {
+                self.close(broker, ProduceError::RequestTimedOut, effects)
+            }
+            State::Connecting => {
+                self.time_out(broker, "socket.connection.setup.timeout.ms", effects)
+            }
             State::Open | State::CheckingApiVersions => {
                 let Some(oldest) = connection.in_flight.newest_first(&self.batches).last() else {
                     return;
@@ -161,7 +186,7 @@ impl Producer {
                 if due > effects.now() {
                     self.set_timer(Timer::Connection, broker, due, effects);
                 } else {
-                    self.close(broker, ProduceError::RequestTimedOut, effects);
+                    self.time_out(broker, "request.timeout.ms", effects);
                 }
             }
         }

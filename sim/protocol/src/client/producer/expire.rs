@@ -110,6 +110,14 @@ impl Producer {
 
     fn fail_expired(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
         let batch = &self.batches[id];
+        if self.expires_at(id) <= effects.now() {
+            let setting = if self.settings.rules.delivery_timeout {
+                "delivery.timeout.ms"
+            } else {
+                "request.timeout.ms"
+            };
+            effects.timed_out(batch.partition, setting);
+        }
         // An earlier attempt may have been appended.
         if self.settings.enable_idempotence && batch.attempts > 0 {
             let queue = &mut self.queues[batch.partition];

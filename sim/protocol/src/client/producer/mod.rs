@@ -78,6 +78,9 @@ pub trait ProducerEffects {
     /// An attempt to connect ends, for which batches of this partition waited.
     fn awaited_connection(&mut self, partition: u32, since: SimTime);
 
+    /// The timeout with the name `setting` has ended a wait of this partition's records.
+    fn timed_out(&mut self, partition: u32, setting: &'static str);
+
     /// Records were added to a batch. If `was_blocked`, they are the oldest that waited for memory.
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool);
 

@@ -123,6 +123,7 @@ impl ProducerEffects for World {
     }
 
     fn awaited_connection(&mut self, _: u32, _: SimTime) {}
+    fn timed_out(&mut self, _: u32, _: &'static str) {}
 
     fn leader_epoch_fell(&mut self, _: u32) {}
 

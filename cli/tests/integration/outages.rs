@@ -1,0 +1,125 @@
+//! Outages, as the records show them. The files are in `tests/gate`.
+
+use serde_json::Value;
+
+use crate::common::{Got, Lab, root, total, unwrapped};
+
+fn text(name: &str) -> String {
+    std::fs::read_to_string(root().join(format!("cli/tests/gate/{name}.toml"))).unwrap()
+}
+
+fn replay(scenario: &str, options: &str) -> Got {
+    let lab = Lab::new();
+    lab.write("s.toml", scenario);
+    lab.run_line(&format!(
+        "isrlab replay s.toml --strict --no-files {options}"
+    ))
+}
+
+#[track_caller]
+fn results(scenario: &str, options: &str, code: i32) -> Value {
+    replay(scenario, &format!("--format json {options}"))
+        .code(code)
+        .json()
+}
+
+fn seconds(results: &Value, metric: &str) -> f64 {
+    results["cells"][0]["metrics"][metric]["max"]
+        .as_f64()
+        .unwrap()
+        / 1e3
+}
+
+#[test]
+fn an_outage_counts_whatever_causes_it() {
+    for (name, length_s) in [
+        ("second-producer", 60.0..70.0),
+        ("short-delivery", 60.0..70.0),
+        ("producer-stall", 60.0..70.0),
+        ("acks-one", 30.0..46.0),
+        ("many-stalls", 48.0..120.0),
+        ("outage-then-stall", 16.0..60.0),
+        ("stall-then-outage", 16.0..60.0),
+        ("copying-follower", 17.0..20.0),
+        ("cut-alone", 25.0..30.0),
+        ("cut-bystander", 25.0..30.0),
+        ("cut-link-stall", 25.0..30.0),
+        ("repeated-stalls", 59.0..70.0),
+    ] {
+        let outage_s = seconds(&results(&text(name), "", 1), "unavailable_ms_max");
+        assert!(length_s.contains(&outage_s), "{name}: {outage_s}");
+    }
+}
+
+#[test]
+fn records_wait_for_their_commit_with_any_acks() {
+    for acks in ["0", "1"] {
+        let results = results(
+            &text("controller-down"),
+            &format!("--set producer.p.acks={acks}"),
+            0,
+        );
+        for metric in ["unavailable_ms_max", "produce_wait_ms_max"] {
+            assert!(
+                (279.0..300.0).contains(&seconds(&results, metric)),
+                "{metric}"
+            );
+        }
+        assert!(seconds(&results, "produce_latency_max_ms") < 0.1);
+    }
+}
+
+#[test]
+fn an_outage_does_not_last_until_a_sticky_producer_returns() {
+    let results = results(&text("sticky"), "--seeds 10", 0);
+    assert!((3.0..14.0).contains(&seconds(&results, "unavailable_ms_max")));
+}
+
+#[test]
+fn the_threshold_decides_which_records_are_late() {
+    let results = results(&text("cut-alone"), "--set outage.threshold=40s", 0);
+    assert_eq!(seconds(&results, "unavailable_ms_max"), 0.0);
+    assert!(seconds(&results, "produce_wait_ms_max") >= 25.0);
+}
+
+#[test]
+fn writable_is_false_exactly_during_an_outage() {
+    let scenario = text("short-delivery");
+    let outage_ms = seconds(&results(&scenario, "", 1), "unavailable_ms_max") * 1e3;
+    for (limit_ms, code) in [(outage_ms.ceil() - 1.0, 1), (outage_ms.ceil(), 0)] {
+        let results = results(&scenario.replace("12s", &format!("{limit_ms}ms")), "", code);
+        let status = if code == 0 { "held" } else { "violated" };
+        for name in [
+            "i1",
+            "no outage exceeds 12 s",
+            "no record waits for over 12 s",
+        ] {
+            assert_eq!(total(&results, name)["status"], status, "{name}");
+        }
+    }
+}
+
+#[test]
+fn an_invariant_is_not_tested_if_its_premise_is_shorter_than_its_limit() {
+    let scenario = text("short-premise");
+    replay(&scenario, "").code(3).out_has("never lasted");
+    for (premise, code) in [
+        ("time > 40s && time < 44s", 3),
+        ("time > 40s && time < 46s", 1),
+        ("time > 20s && time < 26s", 0),
+    ] {
+        let scenario = scenario
+            .replace("fault(\"f1\")", premise)
+            .replace("at = \"5s\"", "at = \"35s\", restart.after = \"40s\"");
+        replay(&scenario, "").code(code);
+    }
+}
+
+#[test]
+fn a_reason_names_the_timeout_that_ended_the_wait() {
+    let out = unwrapped(&replay(&text("short-timeout-reason"), "").out);
+    assert!(
+        out.contains("request.timeout.ms") && !out.contains("socket.connection"),
+        "{out}"
+    );
+}

@@ -1,0 +1,195 @@
+//! The periods in which producers could not write to a partition.
+
+use crate::engine::{SimDuration, SimTime};
+
+/// The default of [`CheckerConfig::outage_threshold`](super::CheckerConfig::outage_threshold).
+pub const OUTAGE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
+
+/// The most outages that a [`Timeline`] lists.
+const OUTAGES_MAX: usize = 4096;
+
+/// A period in which at least one late record of a partition was waiting.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Outage {
+    /// When the oldest of the records was passed to its producer.
+    pub from: SimTime,
+    /// When the last wait or the run ended. This time is not part of the outage.
+    pub until: SimTime,
+    /// The longest wait of one record.
+    pub wait_max: SimDuration,
+    /// Some of the records waited for `buffer.memory`.
+    pub was_blocked: bool,
+}
+
+impl Outage {
+    /// Returns the time from its start to its end.
+    pub fn length(&self) -> SimDuration {
+        self.until - self.from
+    }
+}
+
+/// Outages that neither overlap nor touch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Timeline {
+    listed: Vec<Outage>,
+    /// The total length of the outages that are no longer listed.
+    omitted: SimDuration,
+}
+
+impl Timeline {
+    /// Returns the outages in order of time. Above 4,096, the shorter ones of the older half are omitted.
+    pub fn listed(&self) -> &[Outage] {
+        &self.listed
+    }
+
+    /// Whether [`Self::listed`] has every outage.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.omitted.is_zero()
+    }
+
+    /// Returns the sum of all lengths, including those of omitted outages.
+    pub fn total(&self) -> SimDuration {
+        self.omitted + self.listed.iter().map(Outage::length).sum()
+    }
+
+    /// Returns the first outage that ends after `time`.
+    pub(crate) fn next(&self, time: SimTime) -> Option<&Outage> {
+        let index = self.listed.partition_point(|it| it.until <= time);
+        self.listed.get(index)
+    }
+
+    /// Adds an outage, and merges it with those that it overlaps or touches.
+    pub fn add(&mut self, outage: Outage) {
+        let first = self.listed.partition_point(|it| it.until < outage.from);
+        let end = self.listed.partition_point(|it| it.from <= outage.until);
+        let merge = |sum: Outage, it: Outage| Outage {
+            from: sum.from.min(it.from),
+            until: sum.until.max(it.until),
+            wait_max: sum.wait_max.max(it.wait_max),
+            was_blocked: sum.was_blocked || it.was_blocked,
+        };
+        let merged = self.listed.drain(first..end).fold(outage, merge);
+        self.listed.insert(first, merged);
+        if self.listed.len() > OUTAGES_MAX {
+            self.listed[..OUTAGES_MAX / 2].sort_by_key(Outage::length);
+            let shortest = self.listed.drain(..OUTAGES_MAX / 4);
+            self.omitted += shortest.map(|it| it.length()).sum();
+            self.listed.sort_by_key(|it| it.from);
+        }
+    }
+
+    pub(super) fn add_all(&mut self, other: &Timeline) {
+        self.omitted += other.omitted;
+        other.listed.iter().for_each(|&outage| self.add(outage));
+    }
+}
+
+/// The outages of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Timelines {
+    /// By the index of the partition, counted across all topics.
+    pub partitions: Vec<Timeline>,
+    /// The periods in which any partition had an outage.
+    pub cluster: Timeline,
+}
+
+impl Timelines {
+    /// Returns the timelines of `partitions` partitions without outages.
+    pub fn new(partitions: usize) -> Self {
+        Timelines {
+            partitions: vec![Timeline::default(); partitions],
+            cluster: Timeline::default(),
+        }
+    }
+
+    /// Adds an outage, as in [`Timeline::add`].
+    ///
+    /// # Panics
+    /// If the partition does not exist.
+    pub fn add(&mut self, partition: usize, outage: Outage) {
+        self.partitions[partition].add(outage);
+        self.cluster.add(outage);
+    }
+
+    /// Returns each listed outage with its partition; by partition, then by time.
+    pub fn iter(&self) -> impl Iterator<Item = (usize, &Outage)> + Clone {
+        let partitions = self.partitions.iter().enumerate();
+        partitions.flat_map(|(index, it)| it.listed.iter().map(move |outage| (index, outage)))
+    }
+
+    /// Returns the length of the longest outage of one partition; 0 without outages.
+    pub fn longest(&self) -> SimDuration {
+        let lengths = self.iter().map(|(_, outage)| outage.length());
+        lengths.max().unwrap_or_default()
+    }
+
+    /// Returns the time in outages, summed over partitions.
+    pub fn total(&self) -> SimDuration {
+        self.partitions.iter().map(Timeline::total).sum()
+    }
+}
+
+/// The outages and waits of a run. See "Outages" in docs/reference/verdicts.md.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Outages {
+    /// A record is late if it waits for longer than this plus `linger.ms`.
+    pub threshold: SimDuration,
+    /// The outages that records experienced.
+    pub observed: Timelines,
+    /// The periods above the threshold in which a partition with producers had no running leader, or was
+    /// under `min.insync.replicas`. The load may have missed them. They end with the load at the latest.
+    pub impaired: Timelines,
+    /// The longest wait of an application's record, late or not.
+    pub wait_max: SimDuration,
+    /// A valid record was offered, and the events showed when each record was done.
+    pub is_measured: bool,
+}
+
+impl Outages {
+    /// The reason why a limit is not tested, if it holds but [`Self::with_missed`] exceeds it.
+    pub const MISSED: &str =
+        "the load missed a longer time without a running leader or under min.insync.replicas";
+
+    /// Returns the outages if the load had missed none of [`Self::impaired`].
+    pub fn with_missed(&self) -> Timelines {
+        let mut all = self.observed.clone();
+        all.cluster.add_all(&self.impaired.cluster);
+        for (timeline, impaired) in all.partitions.iter_mut().zip(&self.impaired.partitions) {
+            timeline.add_all(impaired);
+        }
+        all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outage(from_s: u64, until_s: u64) -> Outage {
+        Outage {
+            from: SimTime::from_secs(from_s),
+            until: SimTime::from_secs(until_s),
+            ..Outage::default()
+        }
+    }
+
+    #[test]
+    fn outages_merge_in_any_order() {
+        let mut timeline = Timeline::default();
+        for (from, until) in [(20, 22), (5, 7), (1, 3), (10, 12), (6, 10)] {
+            timeline.add(outage(from, until));
+        }
+        let expected = [outage(1, 3), outage(5, 12), outage(20, 22)];
+        assert_eq!(timeline.listed(), expected);
+    }
+
+    #[test]
+    fn a_full_list_keeps_the_total_and_the_longest() {
+        let mut all = Timelines::new(1);
+        all.add(0, outage(0, 5));
+        (1..=10_000).for_each(|index| all.add(0, outage(index * 10, index * 10 + 2)));
+        assert!(all.iter().count() <= OUTAGES_MAX);
+        assert_eq!(all.longest(), SimDuration::from_secs(5));
+        assert_eq!(all.total(), SimDuration::from_secs(20_005));
+    }
+}
