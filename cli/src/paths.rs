@@ -98,7 +98,7 @@ pub(crate) fn invalidate_junit() {
         let check = Check::new(
             CheckKind::Completion,
             "the command finishes",
-            Status::Undecided,
+            Status::NotTested,
             evidence,
         );
         if write_junit(path, "unfinished", &[CheckTotal::new(check, true)]).is_err() {

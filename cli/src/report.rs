@@ -90,7 +90,7 @@ pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
     let evidence = error.to_string();
     output::error(&evidence);
     CheckTotal::new(
-        Check::new(CheckKind::Completion, name, Status::Undecided, evidence),
+        Check::new(CheckKind::Completion, name, Status::NotTested, evidence),
         false,
     )
 }

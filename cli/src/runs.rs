@@ -1,7 +1,7 @@
 //! `isrlab replay` and `isrlab sweep`. A replay is a sweep that varies no key, and records the events of its runs.
 
 use clap::Args;
-use isrlab_runner::{ExitCode, Plan, plottable};
+use isrlab_runner::{ExitCode, Plan, Statistic};
 use isrlab_scenarios::ByDefault;
 
 use crate::execute::{Remote, RunOptions};
@@ -26,8 +26,8 @@ pub(crate) struct SweepArgs {
     vary: Vec<String>,
     /// Show and plot this metric, besides those of the expectations; repeatable [default: the most
     /// serious metrics that differ]
-    #[arg(long, value_name = "METRIC", value_parser = plottable)]
-    plot: Vec<&'static str>,
+    #[arg(long, value_name = "METRIC")]
+    plot: Vec<Statistic>,
     #[command(flatten)]
     replay: ReplayArgs,
     #[command(flatten)]

@@ -23,6 +23,7 @@ use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, Sampling, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
+use isrlab_sim::cluster::MetricId;
 use isrlab_sim::protocol::Profile;
 pub use page::{Backend, Start, WORKER, page};
 use playback::Playback;
@@ -358,8 +359,12 @@ fn results_differ(details: &Details) -> bool {
         let violations = record.checks.iter().flat_map(|it| &it.violation).count();
         let has_isr_changes = summary.isr_shrinks + summary.isr_expands > 0;
         let unhealthy = summary.history.health.unhealthy;
-        let harms = ["records_lost", "records_duplicated", "records_failed"]
-            .map(|name| record.value(name) > Some(0.0));
+        let harms = [
+            MetricId::RecordsLost,
+            MetricId::RecordsDuplicated,
+            MetricId::RecordsFailed,
+        ]
+        .map(|id| record.value(id) > Some(0.0));
         (violations, has_isr_changes, unhealthy, harms)
     };
     let differ = |a, b| symptoms(a) != symptoms(b) || wait_ns(a) / 2 > wait_ns(b);

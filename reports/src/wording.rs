@@ -1,47 +1,45 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
 
-use isrlab_runner::{Check, CheckKind, Headline, PROPORTIONS, Policy, Status, Violation};
-use isrlab_sim::cluster::Metric;
+use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
+use isrlab_sim::cluster::metric::{OverSeeds, Unit};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 
 use crate::human;
 
 /// Returns the label of a metric, or else its name.
-pub(crate) fn label(metric: &str) -> &str {
-    Headline::find(metric).map_or(metric, |headline| headline.label)
+pub(crate) fn label(of: Statistic) -> &'static str {
+    of.metric().and_then(|it| it.label).unwrap_or(of.name())
 }
 
 /// Returns `count`, `ms`, `1/s`, or `share` for a share of runs.
-pub(crate) fn unit(metric: &str) -> &'static str {
-    Metric::find(metric).map_or("share", |metric| metric.unit.name())
+pub(crate) fn unit(of: Statistic) -> &'static str {
+    of.metric().map_or("share", |metric| metric.unit.name())
 }
 
 /// Describes a metric or a share of runs, in whole sentences.
-pub(crate) fn doc(metric: &str) -> String {
-    let share = PROPORTIONS
-        .iter()
-        .find(|share| share.name == metric)
-        .map(|share| format!("Share of runs in which {}", share.doc));
-    share
-        .or(Metric::find(metric).map(|it| it.doc.to_owned()))
-        .unwrap_or_default()
-        .replace('`', "")
+pub(crate) fn doc(of: Statistic) -> String {
+    let text = match of {
+        Statistic::Metric(id) => id.metric().doc,
+        Statistic::Share(share) => &format!("Share of runs in which {}", share.doc),
+    };
+    text.replace('`', "")
 }
 
-/// Whether a metric is the maximum within a run. Over several seeds it is then a maximum too, and otherwise a mean.
-pub(crate) fn is_maximum(metric: &str) -> bool {
-    metric.split('_').any(|part| part == "max")
+/// Whether several seeds are shown by their maximum, and not by their mean.
+pub(crate) fn is_maximum(of: Statistic) -> bool {
+    of.metric()
+        .is_some_and(|it| it.over_seeds == OverSeeds::Max)
 }
 
 /// Formats a value of a metric.
-pub(crate) fn value(metric: &str, value: f64) -> String {
-    match unit(metric) {
-        "ms" if metric.ends_with("_first_ms") => human::moment(value),
-        "ms" => human::duration(value),
-        "share" => human::share(value),
-        _ if metric.starts_with("catch_up_bytes") => human::bytes(value),
-        _ => human::count(value),
+pub(crate) fn value(of: Statistic, value: f64) -> String {
+    match of.metric().map(|it| it.unit) {
+        Some(Unit::Moment) => human::moment(value),
+        Some(Unit::Milliseconds) => human::duration(value),
+        Some(Unit::Bytes) => human::bytes(value),
+        Some(Unit::Count | Unit::PerSecond) => human::count(value),
+        None => human::share(value),
     }
 }
 
@@ -68,7 +66,6 @@ pub(crate) fn clause(check: &Check) -> String {
         (CheckKind::Setting, _) => " is not used",
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
-        (_, Status::Undecided) => " is undecided",
         (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",
         (_, Status::Allowed) => " is violated as expected",
         (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",

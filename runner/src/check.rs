@@ -67,7 +67,7 @@ pub enum Outcome {
     Tolerated,
     /// It would be `Incomplete` with `--strict`.
     Skipped,
-    /// Runs are missing or could not have failed. With `--strict`, also an untested or undecided check.
+    /// Runs are missing or could not have failed. With `--strict`, also an untested check.
     Incomplete,
     /// There was no event or no check, so a pass would mean nothing.
     NothingRan,
@@ -191,6 +191,21 @@ impl Check {
         self.policy == Some(Policy::Required)
     }
 
+    /// Whether a required property was false where Kafka does not promise it.
+    pub(crate) fn is_required_but_false(&self) -> bool {
+        self.was_false && self.is_required()
+    }
+
+    /// Orders the results of one check in several runs. A run in which a required property was false
+    /// outranks those in which it held.
+    pub(crate) fn rank(&self) -> (Status, bool) {
+        if self.is_required_but_false() {
+            (Status::Held, true)
+        } else {
+            (self.status, false)
+        }
+    }
+
     /// `strict` is the option `--strict`.
     pub(crate) fn outcome(&self, strict: bool) -> Outcome {
         use {CheckKind::*, Status::*};
@@ -199,12 +214,13 @@ impl Check {
             (SelfCheck, Allowed | Violated) => Outcome::Bug,
             (Start, _) => Outcome::NothingRan,
             (Completion, _) => Outcome::Incomplete,
+            _ if self.is_required_but_false() => Outcome::Incomplete,
             (AllowedLoss, Violated) if !strict && !self.is_required() => Outcome::Tolerated,
             (_, Allowed) => Outcome::Tolerated,
             (_, Violated) => Outcome::Failed,
             (SelfCheck | Guarantee | Probe, NotTested) => Outcome::NotApplicable,
-            (_, NotTested | Undecided) if strict => Outcome::Incomplete,
-            (_, NotTested | Undecided) => Outcome::Skipped,
+            (_, NotTested) if strict => Outcome::Incomplete,
+            (_, NotTested) => Outcome::Skipped,
         }
     }
 
@@ -282,12 +298,12 @@ impl CheckTotal {
 
     /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
     pub(crate) fn add_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| total.check.status);
+        self.add_ranked(totals, |total| total.check.rank());
     }
 
     /// Adds a later seed to the totals of its cell. More seeds never give a better outcome.
     pub(crate) fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| (total.outcome, total.check.status));
+        self.add_ranked(totals, |total| (total.outcome, total.check.rank()));
     }
 
     fn add_ranked<R: Ord>(self, totals: &mut Vec<CheckTotal>, rank: fn(&CheckTotal) -> R) {
@@ -296,7 +312,7 @@ impl CheckTotal {
             .find(|total| total.check.key() == self.check.key())
         {
             None => totals.push(self),
-            Some(total) if total.check.status == self.check.status => total.runs += self.runs,
+            Some(total) if total.check.rank() == self.check.rank() => total.runs += self.runs,
             Some(total) if rank(total) < rank(&self) => *total = self,
             Some(_) => {}
         }

@@ -1,7 +1,7 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{InvariantResult, LimitKind, Metric, RunSummary};
+use isrlab_sim::cluster::{InvariantResult, LimitKind, MetricId, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Evaluation;
 use isrlab_sim::properties::Property;
@@ -159,7 +159,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
 }
 
 fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
-    let known = if result.was_undecided {
+    let known = if result.was_unknown {
         " while its quantities were known"
     } else {
         ""
@@ -174,7 +174,7 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
         }
         (Some(_), _) => (Status::Violated, String::new()),
         (_, Some(since)) => (
-            Status::Undecided,
+            Status::NotTested,
             format!("the run ended within its time limit, with the condition false since {since}"),
         ),
         _ => match result.untestable {
@@ -204,7 +204,7 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
 
 /// Returns the metric of each harm in [`HEADLINES`], and a clause for each harm that no metric shows.
 fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str> {
-    let value = |name| Some((Metric::find(name)?.value)(summary)?.as_f64());
+    let value = |id: MetricId| Some(id.metric().value(summary)?.as_f64());
     let spec = &cell.spec;
     // Without a limit, only a fault keeps a replica behind.
     let has_limits = spec.has_limits() || !summary.bottlenecks().is_empty();
@@ -212,16 +212,16 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
     let by_metric = HEADLINES.iter().filter_map(move |headline| {
         let harm = headline.harm.as_ref()?;
         let applies = match harm.trigger {
-            "recovery_never" | "catch_up_bytes_last" => has_limits,
+            MetricId::RecoveryNever | MetricId::CatchUpBytesLast => has_limits,
             // With acks=0 no record waits in the producer, even if none reaches a broker.
-            "records_pending" => {
+            MetricId::RecordsPending => {
                 records.delayed == 0
                     && is_backed_up(summary)
                     && records.pending > records.offered / 10
             }
             _ => true,
         };
-        (applies && value(harm.trigger)? > harm.threshold).then_some(headline.metric)
+        (applies && value(harm.trigger)? > harm.threshold).then_some(headline.name())
     });
     let has_backfill = (spec.consumers.iter().rev().skip(spec.lag.tasks()))
         .any(|it| it.start.as_nanos() > 0 || spec.topics[it.topic].storage.records > 0);
@@ -243,7 +243,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
         ),
         (
             "a consumer had not caught up at the end",
-            has_backfill && value("consumer_caught_up_ms").is_none(),
+            has_backfill && value(MetricId::ConsumerCaughtUpMs).is_none(),
         ),
         (
             "a share group's reported lag was wrong",

@@ -72,8 +72,6 @@ impl Gate {
             if check.status == Status::Allowed {
                 check.status = Status::Violated;
             } else if check.was_false {
-                // This outranks the other runs of a search, in which it may have held.
-                check.status = Status::Undecided;
                 check.evidence.insert_str(0, "it was false, but ");
             }
         } else if check.status == Status::Violated
@@ -93,16 +91,13 @@ impl Gate {
             let same = checks
                 .clone()
                 .filter(|it| it.kind.is_property() && it.name == *name);
-            let (status, verb, reason) = match same.max_by_key(|it| it.status) {
-                None => (Status::NotTested, "was not tested", "it does not apply"),
-                Some(check) => match check.status {
-                    Status::NotTested => (check.status, "was not tested", &*check.evidence),
-                    Status::Undecided => (check.status, "is undecided", &*check.evidence),
-                    Status::Held | Status::Allowed | Status::Violated => continue,
-                },
+            let reason = match same.max_by_key(|it| it.rank()) {
+                None => "it does not apply",
+                Some(check) if check.status == Status::NotTested => &check.evidence,
+                Some(_) => continue,
             };
-            let clause = format!("the required property {name} {verb}");
-            let gap = Check::new(CheckKind::Completion, clause, status, reason);
+            let clause = format!("the required property {name} was not tested");
+            let gap = Check::new(CheckKind::Completion, clause, Status::NotTested, reason);
             if !gaps.contains(&gap) {
                 gaps.push(gap);
             }

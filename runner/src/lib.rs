@@ -21,11 +21,11 @@ pub mod layout;
 mod panic;
 mod parts;
 mod plan;
-mod proportion;
 mod real;
 mod results;
 mod run;
 pub mod shrink;
+mod statistic;
 pub mod stats;
 mod unvalidated;
 
@@ -39,11 +39,11 @@ pub use gate::Gate;
 pub use headline::{HEADLINES, Harm, Headline};
 pub use isrlab_scenarios::EXPECTATION;
 pub use parts::{Parts, work};
-pub use plan::{Cell, Plan, Seeds, plottable, quoted};
-pub use proportion::{PROPORTIONS, Proportion};
+pub use plan::{Cell, Plan, Seeds, quoted};
 pub use real::{NOT_OBSERVED, Reproduction, Row};
 pub use results::{CellResult, Results};
 pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};
+pub use statistic::{PROPORTIONS, Proportion, Statistic};
 
 /// The version of isrlab, as manifests record it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

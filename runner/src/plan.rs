@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use isrlab_scenarios::{
-    Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError, similar_metrics,
+    Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError,
 };
-use isrlab_sim::cluster::{ClusterSpec, METRICS};
+use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use serde::{Deserialize, Serialize};
 
 use crate::folder::CommandKind;
 use crate::layout::Layout;
-use crate::{Check, Control, Gate, PROPORTIONS, RunError, VERSION, parallel};
+use crate::{Check, Control, Gate, RunError, Statistic, VERSION, parallel};
 
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
@@ -41,8 +41,8 @@ pub struct Plan {
     pub seeds: Seeds,
     /// The most runs at the same time. Results do not depend on it.
     pub threads: usize,
-    /// The names of the metrics and of the fractions of runs ([`PROPORTIONS`]) to plot.
-    pub plots: Vec<&'static str>,
+    /// The metrics and the shares of runs to plot.
+    pub plots: Vec<Statistic>,
     /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
     /// The wall time after which a search starts no new seed; see [`Plan::set_budget`].
@@ -295,7 +295,7 @@ impl Plan {
         }
         self.plots
             .iter()
-            .for_each(|metric| option("--plot", metric));
+            .for_each(|metric| option("--plot", metric.name()));
         if self.no_shrink {
             words.push("--no-shrink".to_owned());
         }
@@ -345,13 +345,13 @@ impl Plan {
     }
 
     /// Returns the metrics of `--plot`, and then those of the expectations.
-    pub fn asked_metrics(&self) -> Vec<&'static str> {
+    pub fn asked_metrics(&self) -> Vec<Statistic> {
         let expected = self
             .scenario
             .expectations()
             .iter()
             .flat_map(|it| it.metrics())
-            .map(|it| it.name);
+            .map(|it| it.id.into());
         self.plots.iter().copied().chain(expected).collect()
     }
 
@@ -532,22 +532,6 @@ impl Plan {
         };
         plan.check_options().map(|()| plan)
     }
-}
-
-/// Parses the value of `--plot`: the name of a metric or of one of [`PROPORTIONS`].
-///
-/// # Errors
-/// If the name is unknown. The message suggests similar ones.
-pub fn plottable(name: &str) -> Result<&'static str, RunError> {
-    let names = || {
-        PROPORTIONS
-            .iter()
-            .map(|it| it.name)
-            .chain(METRICS.iter().map(|metric| metric.name))
-    };
-    names()
-        .find(|candidate| *candidate == name)
-        .ok_or_else(|| RunError::Refused(similar_metrics(name, names())))
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.

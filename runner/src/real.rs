@@ -1,12 +1,13 @@
 //! Judges a run on real brokers. It has the checks of a simulated run, as far as they were observed.
 
 use isrlab_scenarios::{Expectation, ExpectationObserver};
-use isrlab_sim::cluster::{METRICS, RunSummary};
+use isrlab_sim::cluster::metric::OnRealBrokers;
+use isrlab_sim::cluster::{METRICS, Metric, RunSummary};
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property::{self, *};
 use serde::Serialize;
 
-use crate::{Cell, Check, CheckKind, Outcome, Run, RunRecord, Status};
+use crate::{Cell, Check, CheckKind, Headline, Outcome, Run, RunRecord, Status};
 
 /// The reason why a real run has not tested a check.
 pub const NOT_OBSERVED: &str = "not observed on real brokers";
@@ -19,24 +20,6 @@ const PROPERTIES: [Property; 6] = [
     NoReordering,
     LogsAgree,
     Recovers,
-];
-
-const OBSERVED_METRICS: &[&str] = &[
-    "records_offered",
-    "records_acked",
-    "records_kept",
-    "records_lost",
-    "records_failed",
-    "records_duplicated",
-    "records_read",
-    "records_read_then_lost",
-    "produce_wait_ms_max",
-    "leader_changes",
-    "isr_shrinks",
-    "isr_expands",
-    "isr_flaps",
-    "isr_stayed_out",
-    "under_replicated_clock_ms",
 ];
 
 /// The facts about runs on real brokers that [`Results`](crate::Results) lacks.
@@ -82,7 +65,7 @@ impl RunRecord {
         let ideal = scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
         let mut record = Run::new(cell, scenario.seed(), &observer, summary).record;
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
-            value.take_if(|_| !is_observed(metric.name));
+            value.take_if(|_| !is_observed(metric));
         }
         record.not_validated.clear();
         let mut checks = std::mem::take(&mut record.checks);
@@ -99,7 +82,7 @@ impl RunRecord {
                 skip(check, "no build has to violate a property");
             } else if metrics.is_empty()
                 || expectation.is_conditional()
-                || !metrics.iter().all(|it| is_observed(it.name))
+                || !metrics.iter().all(|it| is_observed(it))
             {
                 skip(check, NOT_OBSERVED);
             } else if [check.status, ideal.status] == [Status::Violated; 2]
@@ -118,9 +101,9 @@ impl RunRecord {
 
     /// Whether a metric is worse than the expectation's range. An exact count above 0 is no limit.
     fn breaks_limit(&self, expectation: &Expectation) -> bool {
-        OBSERVED_METRICS.iter().any(|name| {
-            let is_benefit = ["records_acked", "records_kept", "records_read"].contains(name);
-            match expectation.bounds(name).zip(self.value(name)) {
+        expectation.metrics().iter().any(|metric| {
+            let is_benefit = metric.on_real_brokers == OnRealBrokers::Benefit;
+            match expectation.bounds(metric.id).zip(self.value(metric.id)) {
                 Some(((low, high), _)) if low == high && low > 0.0 => false,
                 Some(((low, _), value)) if is_benefit => value < low,
                 Some(((_, high), value)) => value > high,
@@ -130,8 +113,8 @@ impl RunRecord {
     }
 }
 
-fn is_observed(metric: &str) -> bool {
-    OBSERVED_METRICS.contains(&metric)
+fn is_observed(metric: &Metric) -> bool {
+    metric.on_real_brokers != OnRealBrokers::Unobserved
 }
 
 fn skip(check: &mut Check, reason: &str) {
@@ -147,7 +130,10 @@ fn keep_observed(check: &mut Check) -> bool {
     }
     match check.kind {
         CheckKind::SelfCheck => return check.violation.is_some(),
-        CheckKind::Harm => return is_observed(&check.name),
+        CheckKind::Harm => {
+            return Headline::of_harm(&check.name)
+                .is_some_and(|it| is_observed(it.metric.metric()));
+        }
         CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
         CheckKind::Guarantee if PROPERTIES.iter().all(|it| it.name() != check.name) => {
             skip(check, NOT_OBSERVED)

@@ -9,10 +9,7 @@ use serde_json::json;
 use crate::folder::CommandKind;
 use crate::fuzz::Search;
 use crate::stats::Moments;
-use crate::{
-    Check, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, PROPORTIONS, Plan, RunRecord,
-    Status,
-};
+use crate::{Check, CheckKind, CheckTotal, HEADLINES, Outcome, Plan, RunRecord, Statistic, Status};
 
 /// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
 const FULL_CELLS_MAX: usize = 1_000;
@@ -58,33 +55,38 @@ pub struct CellResult {
     pub runs_failed: u64,
     /// The seed with the worst outcome, then the most failed checks, and then the most serious harm.
     pub worst_seed: u64,
-    /// Each metric that has a value in some run, and each of [`PROPORTIONS`]. A search has none.
+    /// Each metric that has a value in some run, and each share of runs. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
-    metrics: BTreeMap<&'static str, Moments>,
+    metrics: BTreeMap<Statistic, Moments>,
     #[serde(skip)]
     pub(crate) worst: Option<(Outcome, usize, Vec<f64>)>,
 }
 
 fn serialize_metrics<S: Serializer>(
-    metrics: &BTreeMap<&str, Moments>,
+    metrics: &BTreeMap<Statistic, Moments>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(metrics.iter().map(|(name, values)| {
-        let statistics = json!({
-            "runs": values.count(),
-            "mean": values.mean(),
-            "interval_95": values.interval(name),
-            "min": values.min(),
-            "max": values.max(),
-        });
-        (name, statistics)
-    }))
+    serializer.collect_map(BTreeMap::from_iter(metrics.iter().map(
+        |(&metric, values)| {
+            let statistics = json!({
+                "runs": values.count(),
+                "mean": values.mean(),
+                "interval_95": values.interval(metric),
+                "min": values.min(),
+                "max": values.max(),
+            });
+            (metric.name(), statistics)
+        },
+    )))
 }
 
 impl CellResult {
     /// Returns the statistics of a metric. They are empty if no run has a value.
-    pub fn metric(&self, name: &str) -> Moments {
-        self.metrics.get(name).copied().unwrap_or_default()
+    pub fn metric(&self, metric: impl Into<Statistic>) -> Moments {
+        self.metrics
+            .get(&metric.into())
+            .copied()
+            .unwrap_or_default()
     }
 
     fn add(&mut self, record: &RunRecord, strict: bool) {
@@ -92,26 +94,26 @@ impl CellResult {
         self.cell = record.cell;
         self.runs += 1;
         self.runs_failed += u64::from(outcome >= Outcome::Failed);
-        for (name, value) in record.values() {
-            self.metrics.entry(name).or_default().add(value);
+        for (metric, value) in record.values() {
+            self.metrics.entry(metric).or_default().add(value);
         }
         let sizes = HEADLINES.iter().map(|headline| {
             let counts = headline.harm.is_none()
                 || record
                     .checks
                     .iter()
-                    .any(|check| check.name == headline.metric);
+                    .any(|check| check.name == headline.name());
             counts
                 .then(|| record.value(headline.metric))
                 .flatten()
                 .unwrap_or(0.0)
         });
         // A run in which a fault did not happen is not worse than one in which it did.
-        let is_undecided = record
-            .checks
-            .iter()
-            .any(|check| check.status == Status::Undecided);
-        let rank = if outcome >= Outcome::Failed || is_undecided {
+        let is_unfinished = record.checks.iter().any(|check| {
+            matches!(check.kind, CheckKind::Completion | CheckKind::Premise)
+                && check.outcome(strict) >= Outcome::Skipped
+        });
+        let rank = if outcome >= Outcome::Failed || is_unfinished {
             outcome
         } else {
             Outcome::Passed
@@ -203,7 +205,7 @@ impl Results {
             missing.push(Check::new(
                 CheckKind::Completion,
                 INTERRUPTED,
-                Status::Undecided,
+                Status::NotTested,
                 evidence,
             ));
         }
@@ -238,12 +240,9 @@ impl Results {
         let is_large = plan.cells() > FULL_CELLS_MAX;
         if is_large {
             let asked = plan.asked_metrics();
-            let is_shown = |name| {
-                asked.contains(&name)
-                    || Headline::find(name).is_some()
-                    || PROPORTIONS.iter().any(|it| it.name == name)
-            };
-            cell.metrics.retain(|name, _| is_shown(name));
+            cell.metrics.retain(|it, _| {
+                asked.contains(it) || it.metric().is_none_or(|it| it.label.is_some())
+            });
         }
         // A property that one run violates has not held.
         let violated = totals
@@ -279,7 +278,7 @@ impl Results {
         let (name, status) = if is_complete {
             ("all runs finished", Status::Held)
         } else {
-            (INTERRUPTED, Status::Undecided)
+            (INTERRUPTED, Status::NotTested)
         };
         let planned = if plan.budget.is_some() {
             String::new()

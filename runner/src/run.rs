@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    ClusterSpec, METRICS, MetricValue, NoObserver, Observer, RunEnd, RunOptions, RunSummary, Tee,
+    ClusterSpec, METRICS, MetricId, MetricValue, NoObserver, Observer, RunEnd, RunOptions,
+    RunSummary, Tee,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cell, Check, Outcome, PROPORTIONS, RunError, evaluate, unvalidated};
+use crate::{Cell, Check, Outcome, RunError, Statistic, evaluate, unvalidated};
 
 /// A run that reached its end.
 pub struct Run {
@@ -37,7 +38,7 @@ impl Run {
             duration_ns: summary.duration_ns,
             metrics: METRICS
                 .iter()
-                .map(|metric| (metric.value)(&summary).map(ExactValue::from))
+                .map(|metric| metric.value(&summary).map(ExactValue::from))
                 .collect(),
             checks,
             not_validated: unvalidated::parts(&cell.spec, &summary),
@@ -68,32 +69,25 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// Returns the value of a metric by its index in [`METRICS`].
-    pub fn metric(&self, index: usize) -> Option<MetricValue> {
-        self.metrics.get(index)?.map(MetricValue::from)
+    /// Returns the exact value of a metric; `None` if it has none.
+    pub fn metric(&self, id: MetricId) -> Option<MetricValue> {
+        self.metrics.get(id as usize)?.map(MetricValue::from)
     }
 
     /// Returns the value of a metric in its unit; `None` if it has none.
-    pub fn value(&self, name: &str) -> Option<f64> {
-        Some(
-            self.metric(METRICS.iter().position(|metric| metric.name == name)?)?
-                .as_f64(),
-        )
+    pub fn value(&self, id: MetricId) -> Option<f64> {
+        self.metric(id).map(MetricValue::as_f64)
     }
 
-    /// Returns each of [`PROPORTIONS`] as 0 or 1, and then each metric. It omits those without a value.
-    pub fn values(&self) -> impl Iterator<Item = (&'static str, f64)> {
-        let proportions = PROPORTIONS.iter().filter_map(|proportion| {
-            Some((
-                proportion.name,
-                f64::from(self.value(proportion.metric)? > 0.0),
-            ))
-        });
-        proportions.chain(
-            (0..)
-                .zip(METRICS.iter())
-                .filter_map(|(index, metric)| Some((metric.name, self.metric(index)?.as_f64()))),
-        )
+    /// Returns each share as 0 or 1, and then each metric. It omits those without a value.
+    pub fn values(&self) -> impl Iterator<Item = (Statistic, f64)> {
+        Statistic::all().filter_map(|statistic| {
+            let value = match statistic {
+                Statistic::Metric(id) => self.value(id)?,
+                Statistic::Share(share) => f64::from(self.value(share.metric)? > 0.0),
+            };
+            Some((statistic, value))
+        })
     }
 
     /// Returns the worst outcome of its checks, and at least `Passed`. `strict` is the option `--strict`.

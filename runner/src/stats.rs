@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use statrs::distribution::{ContinuousCDF, StudentsT};
 
-use crate::PROPORTIONS;
+use crate::Statistic;
 
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -72,9 +72,9 @@ impl Moments {
         (self.count > 1).then(|| (self.squares / (self.count - 1) as f64).max(0.0).sqrt())
     }
 
-    /// The 95 % interval of the mean: Wilson's if `metric` is one of [`PROPORTIONS`], and otherwise Student's.
-    pub fn interval(&self, metric: &str) -> Option<Interval> {
-        if PROPORTIONS.iter().any(|it| it.name == metric) {
+    /// The 95 % interval of the mean: Wilson's for a share of runs, and otherwise Student's.
+    pub fn interval(&self, of: Statistic) -> Option<Interval> {
+        if of.is_share() {
             wilson_interval((self.mean * self.count as f64).round() as u64, self.count)
         } else {
             // The interval of a rare count would reach below 0.

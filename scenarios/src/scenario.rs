@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
@@ -567,21 +567,13 @@ impl Scenario {
     }
 
     /// Checks the expectations that apply to `profile` after a run that `observer` watched.
-    ///
-    /// Expectations assume the `duration` in the file. If an override changed it, and that alone
-    /// can explain a mismatch, the verdict is undecided instead of a failure.
     pub fn evaluate(
         &self,
         profile: &Profile,
         observer: &ExpectationObserver,
         summary: &RunSummary,
     ) -> Vec<Verdict> {
-        let run = Run {
-            summary,
-            observer,
-            written: self.written_duration,
-            actual: self.duration(),
-        };
+        let run = Run { summary, observer };
         let applying = self
             .expectations()
             .iter()
@@ -595,7 +587,11 @@ impl Scenario {
 impl ExpectationObserver {
     /// Returns an observer for one run of `scenario` under `profile`.
     pub fn new(scenario: &Scenario, profile: &Profile) -> Self {
-        Self::for_expectations(scenario.expectations(), profile)
+        Self::for_expectations(
+            scenario.expectations(),
+            profile,
+            SimTime::ZERO + scenario.duration(),
+        )
     }
 }
 

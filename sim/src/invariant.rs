@@ -94,7 +94,7 @@ pub struct Invariant {
     pub text: String,
     /// `None` always holds.
     pub premise: Option<Expression<Observed>>,
-    /// An unknown quantity can leave it undecided, which is no violation.
+    /// A result that depends on an unknown quantity is no violation.
     pub condition: Expression<Observed>,
     /// How long the premise may hold while the condition does not; `None` for not at all. It reads
     /// only `lag_time_max`.

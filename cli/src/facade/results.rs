@@ -32,9 +32,7 @@ impl Results {
             profile: totals.cells[record.cell].profile.clone(),
             settings: totals.cells[record.cell].settings.clone(),
             seed: record.seed,
-            metrics: (0..METRICS.len())
-                .map(|index| record.metric(index))
-                .collect(),
+            metrics: METRICS.iter().map(|it| record.metric(it.id)).collect(),
             checks: record.checks,
         };
         notes.extend(plan.scenario.notes(&plan.axes));
@@ -112,9 +110,9 @@ impl Run {
     fn metric_in(&self, wanted: Unit, name: &str) -> Result<Option<MetricValue>, Error> {
         let index = index_of(name)?;
         let kind = match METRICS[index].unit {
-            unit if unit == wanted => return Ok(self.metrics[index]),
-            Unit::Count => "count",
-            Unit::Milliseconds => "duration",
+            unit if unit.name() == wanted.name() => return Ok(self.metrics[index]),
+            Unit::Count | Unit::Bytes => "count",
+            Unit::Milliseconds | Unit::Moment => "duration",
             Unit::PerSecond => "rate",
         };
         Err(Error::Invalid(format!(

@@ -70,36 +70,31 @@ fn a_partition_that_is_never_writable_is_unavailable() {
 fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
     let lab = lab();
     let cluster = lab.read("no-expectation.toml");
-    let stuck = "--set min.insync.replicas=3 --duration 30s";
+    let blocked = "--set min.insync.replicas=3 --duration 30s";
     let expired = "--set min.insync.replicas=3 --set producer.app.delivery.timeout.ms=900ms \
                    --set producer.app.request.timeout.ms=500ms";
     let unreplicated = "--set producer.app.acks=1 --set link.follower.latency=200ms --duration 15s";
     let longer = "--set min.insync.replicas=3 --duration 121s";
     for (condition, options, code) in [
-        ("records_failed == 0", stuck, 3),
-        ("records_lost == 0", stuck, 0),
-        ("records_lost == 0", unreplicated, 3),
+        ("records_failed == 0", blocked, 1),
+        ("records_lost == 0", blocked, 3),
+        ("records_lost == 0", unreplicated, 1),
         ("under_min_isr_ms == 0", "--duration 12s", 3),
         ("isr_shrinks <= 3", "--duration 12s", 3),
         ("isr_stayed_out == 0", "--duration 12s", 3),
         ("brokers_fenced <= 1", "--duration 12s", 3),
-        ("at_min_isr_ms <= 100s", "--duration 30s", 3),
+        ("at_min_isr_ms <= 100s", "--duration 30s", 0),
         (
             "produce_wait_ms_max >= 1ms && produce_wait_ms_max <= 30s",
-            stuck,
-            3,
+            blocked,
+            1,
         ),
-        ("produce_wait_ms_max <= 12s", expired, 3),
+        ("produce_wait_ms_max <= 12s", expired, 1),
         ("produce_wait_ms_max <= 12s", longer, 1),
     ] {
         let expectation = format!("[[expect]]\nthat = 'x'\nholds = '{condition}'");
         lab.write("s.toml", format!("{cluster}\n{expectation}"));
         run_in(&lab, "replay s.toml --strict --no-files").code(0);
-        // The duration goes into the file, because a run that is cut short never passes.
-        let (options, duration) = options
-            .split_once("--duration ")
-            .unwrap_or((options, "120s"));
-        lab.write("s.toml", lab.read("s.toml").replacen("120s", duration, 1));
         run_in(
             &lab,
             format!("replay s.toml --strict --no-files {options}").trim(),
@@ -110,13 +105,13 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 
 #[test]
 fn a_cell_that_is_cut_short_does_not_pass() {
-    run("sweep gate.toml --vary duration=100s,120s")
+    run("sweep gate.toml --vary duration=15s,120s")
         .code(0)
         .out_has("1 of 2 cells pass");
 }
 
 #[test]
-fn an_exact_count_is_undecided_while_it_can_grow() {
+fn an_exact_count_does_not_pass_before_a_removal() {
     let lab = lab();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 3'\n";
@@ -124,12 +119,12 @@ fn an_exact_count_is_undecided_while_it_can_grow() {
         lab.write("s.toml", lab.read("no-expectation.toml") + rest + scope);
         run_in(&lab, "replay s.toml --strict --no-files")
             .code(3)
-            .out_has("isr_shrinks = 3, but");
+            .out_has("cut short");
     }
 }
 
 #[test]
-fn events_are_undecided_while_a_removal_is_pending() {
+fn events_do_not_pass_before_a_removal() {
     let lab = lab();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nof = 'payments-0'\n\
@@ -138,7 +133,7 @@ fn events_are_undecided_while_a_removal_is_pending() {
         lab.write("s.toml", lab.read("no-expectation.toml") + rest + scope);
         run_in(&lab, "replay s.toml --strict --no-files")
             .code(3)
-            .out_has("broker 2 never left, but");
+            .out_has("cut short");
     }
 }
 
@@ -296,11 +291,9 @@ fn a_strict_search_does_not_spare_weak_settings() {
 }
 
 #[test]
-fn a_limit_on_an_open_wait_has_not_held() {
+fn a_limit_applies_to_the_whole_wait() {
     run("replay p99-of-survivors.toml --strict --set min.insync.replicas=3").code(1);
-    run("replay gate.toml --strict --set min.insync.replicas=3 --duration 15s")
-        .code(3)
-        .out_has("undecided");
+    run("replay gate.toml --strict --set min.insync.replicas=3 --duration 15s").code(1);
 }
 
 #[test]
@@ -699,7 +692,7 @@ fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
 }
 
 #[test]
-fn a_limit_on_timestamps_is_undecided_before_an_election() {
+fn a_limit_on_timestamps_does_not_pass_before_an_election() {
     let lab = lab();
     lab.write(
         "s.toml",
@@ -711,7 +704,7 @@ fn a_limit_on_timestamps_is_undecided_before_an_election() {
         &lab,
         "replay s.toml --duration 22s --set topic.t.message.timestamp.type=LogAppendTime",
     )
-    .out_has("\"sorted\" is undecided");
+    .out_has("cut short");
 }
 
 #[test]
@@ -735,7 +728,7 @@ fn a_parameter_without_its_unit_is_an_error_of_the_override() {
 }
 
 #[test]
-fn a_run_that_ends_before_a_duplicate_is_undecided() {
+fn a_duplicate_after_the_end_of_the_load_counts() {
     let text = r#"
         title = 't'
         duration = '3s'
@@ -750,7 +743,7 @@ fn a_run_that_ends_before_a_duplicate_is_undecided() {
     "#;
     let lab = Lab::new();
     lab.write("s.toml", text);
-    run_in(&lab, "replay s.toml").out_has("a request could still fail");
+    run_in(&lab, "replay s.toml").code(1);
     run_in(&lab, "replay s.toml --duration 20s")
         .code(1)
         .out_has("got records_duplicated = 1");

@@ -62,10 +62,10 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
 }
 
 #[test]
-fn an_undecided_invariant_fails_only_with_strict() {
+fn an_untested_invariant_fails_only_with_strict() {
     for (keys, message) in [
         ("premise = 'faults > 1'", "its premise never held"),
-        ("within = '1m'", "is undecided"),
+        ("within = '1m'", "was not tested"),
     ] {
         let lab = lab_with(&[
             "[[invariant]]\nname = 'i'\ncondition = 'time < 44s'\n",

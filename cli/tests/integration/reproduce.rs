@@ -3,7 +3,7 @@
 use isrlab_reports::document::reproduction;
 use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
-    CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, run,
+    CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, Statistic, run,
 };
 use isrlab_sim::cluster::NoObserver;
 use isrlab_sim::history::Cause;
@@ -63,7 +63,12 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         violation.cause = Cause::Unknown;
     }
     let mut results = Results::of::<()>(&plan, [Ok(RunRecord::real(&cell, summary))]).unwrap();
-    assert_eq!(results.cells[0].metric("hw_stalled").count(), 0);
+    assert_eq!(
+        results.cells[0]
+            .metric("hw_stalled".parse::<Statistic>().unwrap())
+            .count(),
+        0
+    );
     results.explain_missing_runs("the harness failed");
     let text = unwrapped(&reproduction(&results, &real, &[], None).text());
     assert!(!text.contains("interrupted"), "{text}");

@@ -155,7 +155,7 @@ impl<'a> Trigger<'a> {
             if check.kind == CheckKind::Expectation
                 || (check.name == Property::Recovers.name() && !self.is_stuck(run))
             {
-                check.status = Status::Undecided;
+                check.status = Status::NotTested;
             }
         }
         let mut untested = Vec::new();
@@ -182,14 +182,14 @@ impl<'a> Trigger<'a> {
         ] {
             if !reasons.is_empty() {
                 let evidence = reasons.join("; ");
-                let check = Check::new(CheckKind::Completion, name, Status::Undecided, evidence);
+                let check = Check::new(CheckKind::Completion, name, Status::NotTested, evidence);
                 record.checks.push(check);
             }
         }
         record
     }
 
-    /// The simulation supplies only reasons for which a check is not tested or undecided.
+    /// The simulation supplies only reasons for which a check is not tested.
     fn summarise(&self, run: &RealRun, steps: &Steps) -> RunSummary {
         let (simulated, records) = (&self.simulated, run.findings.records);
         let acknowledged = (records.kept + records.lost).saturating_sub(records.stored);
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missed_fault_leaves_a_failed_expectation_undecided() {
+    fn a_missed_fault_leaves_a_failed_expectation_untested() {
         let table = "[[expect]]\nthat = 'it'\nholds = 'isr_flaps == 0'";
         let miss = |run: &mut RealRun, _| run.faults[5].status = FaultStatus::NotTriggered;
         assert_eq!(exit_code(table, false, miss), 3);

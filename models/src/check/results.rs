@@ -275,7 +275,7 @@ impl Results {
             Check::new(
                 CheckKind::Completion,
                 "all searches are complete",
-                Status::Undecided,
+                Status::NotTested,
                 format!("stopped by {reason}"),
             )
         });
@@ -337,7 +337,7 @@ impl Results {
             Verdict::Violated => (Status::Violated, statement),
             Verdict::Holds => (Status::Held, ""),
             Verdict::NotTested => (Status::NotTested, ""),
-            Verdict::Inconclusive => (Status::Undecided, "the search ended early"),
+            Verdict::Inconclusive => (Status::NotTested, "the search ended early"),
         };
         let mut check = Check::new(kind, &cell.property, status, evidence);
         self.gate.apply(&mut check);

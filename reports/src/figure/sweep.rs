@@ -6,7 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::{CellResult, Results};
+use isrlab_runner::{CellResult, Results, Statistic};
+use isrlab_sim::cluster::metric::Unit;
 use itertools::Itertools;
 
 use super::chart::heat;
@@ -41,13 +42,13 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
 /// Under a fault, a replica that leaves and returns is not flapping. The map then needs `--plot flapped`.
 fn regions(grid: &Grid<'_>) -> Option<Figure> {
     let plan = &grid.results.plan;
-    if !plan.scenario.file().faults.is_empty() && !plan.plots.contains(&"flapped") {
+    if !plan.scenario.file().faults.is_empty() && !plan.plots.contains(&Statistic::FLAPPED) {
         return None;
     }
     // The value is an index into `REGIONS`.
     let region = |cell: &CellResult| {
         let [shrunk, flapped] =
-            ["shrunk", "flapped"].map(|name| cell.metric(name).mean().unwrap_or(0.0));
+            [Statistic::SHRUNK, Statistic::FLAPPED].map(|it| cell.metric(it).mean().unwrap_or(0.0));
         let region = match (shrunk > 0.5, flapped > shrunk / 2.0) {
             (false, _) => 0.0,
             (true, true) => 1.0,
@@ -61,7 +62,8 @@ fn regions(grid: &Grid<'_>) -> Option<Figure> {
     let format = |region: f64| REGIONS[region as usize].into();
     let mut plot = MetricPlot {
         range: (0.0, 2.0),
-        ..MetricPlot::new(grid, "regions", region, &format)
+        name: "regions",
+        ..MetricPlot::new(grid, Statistic::FLAPPED, region, &format)
     };
     plot.notes.push(
         "In the ISR: at most half of the runs had a removal. Flapping: in most runs with a removal, a replica came back.".into(),
@@ -92,7 +94,9 @@ struct ProfileGroup {
 /// Builds a figure of one metric.
 struct MetricPlot<'a> {
     grid: &'a Grid<'a>,
-    metric: &'a str,
+    metric: Statistic,
+    /// The last part of the figure's name.
+    name: &'a str,
     format: &'a dyn Fn(f64) -> String,
     /// A note describes each group whose mean is the same in every cell. Such groups are here only
     /// for comparison with one that varies, and only if all fit into one row.
@@ -108,7 +112,7 @@ struct MetricPlot<'a> {
 impl<'a> MetricPlot<'a> {
     fn new(
         grid: &'a Grid<'a>,
-        metric: &'a str,
+        metric: Statistic,
         estimate: impl Fn(&CellResult) -> Estimate,
         format: &'a dyn Fn(f64) -> String,
     ) -> Self {
@@ -154,10 +158,13 @@ impl<'a> MetricPlot<'a> {
                 .filter(|total| total.check.name == it.sentence());
             checked.filter_map(|total| total.cell).dedup().count() == cells.len()
         });
-        let limits = expectations.filter_map(|it| it.bounds(metric)).collect();
+        let limits = expectations
+            .filter_map(|it| it.bounds(metric.metric()?.id))
+            .collect();
         MetricPlot {
             grid,
             metric,
+            name: metric.name(),
             format,
             groups,
             notes,
@@ -167,9 +174,9 @@ impl<'a> MetricPlot<'a> {
     }
 
     fn scale(&self) -> Scale {
-        match wording::unit(self.metric) {
-            "ms" => Scale::Time,
-            "share" => Scale::Share,
+        match self.metric.metric().map(|it| it.unit) {
+            Some(Unit::Milliseconds | Unit::Moment) => Scale::Time,
+            None => Scale::Share,
             _ => Scale::Count,
         }
     }
@@ -196,7 +203,7 @@ impl<'a> MetricPlot<'a> {
                 .push(format!("{omitted} more panels are in cells.csv."));
         }
         Figure {
-            name: format!("{kind}-{}", self.metric),
+            name: format!("{kind}-{}", self.name),
             title: self.grid.title(self.metric),
             x_title: across.title.clone(),
             columns: COLUMNS,

@@ -3,7 +3,8 @@
 mod quantity;
 
 use isrlab_runner::stats::Interval;
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results};
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic};
+use isrlab_sim::cluster::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::Quantity;
 
@@ -26,7 +27,7 @@ pub(crate) struct Estimate {
 }
 
 impl Estimate {
-    pub(crate) fn of(cell: &CellResult, metric: &str) -> Self {
+    pub(crate) fn of(cell: &CellResult, metric: Statistic) -> Self {
         let values = cell.metric(metric);
         let (value, interval) = if wording::is_maximum(metric) || cell.runs == 1 {
             (values.max(), None)
@@ -37,11 +38,11 @@ impl Estimate {
     }
 
     /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.
-    pub(crate) fn text(self, metric: &str) -> String {
+    pub(crate) fn text(self, metric: Statistic) -> String {
         let format = |value| wording::value(metric, value);
         let interval = self.interval.filter(|it| it.low < it.high);
         let interval = interval.map_or(String::new(), |it| {
-            if it.low == 0.0 || wording::unit(metric) == "share" {
+            if it.low == 0.0 || metric.is_share() {
                 format!(" ({} to {})", format(it.low), format(it.high))
             } else {
                 format!(" ± {}", format((it.high - it.low) / 2.0))
@@ -79,7 +80,7 @@ impl<'a> Grid<'a> {
         self.results.plan.points() > 50
     }
 
-    fn differs(&self, metric: &str) -> bool {
+    fn differs(&self, metric: Statistic) -> bool {
         !self
             .results
             .cells
@@ -89,7 +90,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns the metrics of `--plot` and of the expectations, and then the most serious ones that differ between cells.
-    pub(crate) fn metrics(&self) -> Vec<&'static str> {
+    pub(crate) fn metrics(&self) -> Vec<Statistic> {
         let Results { plan, checks, .. } = self.results;
         let is_checked = |kind, name: &str| {
             checks
@@ -105,18 +106,20 @@ impl<'a> Grid<'a> {
             .plots
             .iter()
             .copied()
-            .chain(expected.flat_map(|it| it.metrics()).map(|it| it.name))
+            .chain(expected.flat_map(|it| it.metrics()).map(|it| it.id.into()))
             .unique()
             .collect_vec();
-        let is_set = |name| (self.results.cells.iter()).any(|it| it.metric(name).max() > Some(0.0));
-        let has_limits = is_set("utilisation_percent_max") || is_set("throttled_max_ms");
+        let is_set = |id| (self.results.cells.iter()).any(|it| it.metric(id).max() > Some(0.0));
+        let has_limits =
+            is_set(MetricId::UtilisationPercentMax) || is_set(MetricId::ThrottledMaxMs);
         let serious = HEADLINES
             .iter()
-            .filter(|it| it.harm.is_none() || is_checked(CheckKind::Harm, it.metric));
+            .filter(|it| it.harm.is_none() || is_checked(CheckKind::Harm, it.name()));
         for metric in has_limits
-            .then_some("recovery_ms")
+            .then_some(MetricId::RecoveryMs)
             .into_iter()
             .chain(serious.map(|it| it.metric))
+            .map(Statistic::from)
         {
             if plan.plots.is_empty()
                 && metrics.len() < METRICS_MAX - usize::from(self.is_large())
@@ -130,7 +133,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns the label of a metric, and its statistic over the seeds.
-    pub(crate) fn title(&self, metric: &str) -> String {
+    pub(crate) fn title(&self, metric: Statistic) -> String {
         let label = wording::label(metric);
         let seeds = self.results.plan.seeds.count;
         let up_to = if self.results.is_complete() {
@@ -138,10 +141,10 @@ impl<'a> Grid<'a> {
         } else {
             "up to "
         };
-        match wording::unit(metric) {
+        match metric {
             _ if seeds == 1 => label.to_owned(),
             _ if wording::is_maximum(metric) => format!("{label}, maximum of {up_to}{seeds} seeds"),
-            "share" => format!("{label}, share of {up_to}{seeds} seeds"),
+            Statistic::Share(_) => format!("{label}, share of {up_to}{seeds} seeds"),
             _ => format!("{label}, mean of {up_to}{seeds} seeds"),
         }
     }

@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 use isrlab_kafka::logs::Logs;
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord};
+use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::cluster::{Event, Interest, Observer};
 use isrlab_sim::engine::SimTime;
+use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -174,7 +175,7 @@ pub struct RunTables<'a> {
     /// `None` in a replay of one seed.
     cells: Option<CsvFile>,
     /// The current cell, and its metrics so far.
-    current: (usize, BTreeMap<&'static str, (Moments, Quantiles)>),
+    current: (usize, BTreeMap<Statistic, (Moments, Quantiles)>),
     /// For each event table: the folder of its parts, its name, its path and its file.
     events: Vec<(&'a Path, String, PathBuf, AtomicFile)>,
 }
@@ -231,8 +232,8 @@ impl<'a> RunTables<'a> {
         if record.cell != self.current.0 {
             self.start_cell(record.cell)?;
         }
-        for (name, value) in record.values() {
-            let (moments, quantiles) = self.current.1.entry(name).or_default();
+        for (metric, value) in record.values() {
+            let (moments, quantiles) = self.current.1.entry(metric).or_default();
             moments.add(value);
             quantiles.add(value);
         }
@@ -253,10 +254,11 @@ impl<'a> RunTables<'a> {
             return Ok(());
         };
         let identity = identity_fields(self.plan, Some(cell), None);
-        metrics.retain(|name, _| !self.omitted.iter().any(|omitted| omitted == name));
+        metrics.retain(|it, _| !self.omitted.iter().any(|omitted| omitted == it.name()));
         metrics
             .iter()
-            .try_for_each(|(name, stats)| file.push((&identity, CellRow::new(name, stats))))
+            .sorted_by_key(|(it, _)| it.name())
+            .try_for_each(|(&it, stats)| file.push((&identity, CellRow::new(it, stats))))
     }
 
     /// Writes the statistics of the last cell, and gives all files their names.

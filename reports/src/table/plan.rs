@@ -3,7 +3,7 @@
 use isrlab_runner::Plan;
 use isrlab_runner::folder::CommandKind;
 use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric};
+use isrlab_sim::cluster::METRICS;
 
 /// Returns the leading columns of every table, which identify the run or the cell of a sweep.
 pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<&str> {
@@ -39,38 +39,12 @@ pub(crate) fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64
 pub(crate) fn omitted_columns(plan: &Plan) -> Vec<String> {
     let (cells, asked) = (plan.corner_cells(), plan.asked_metrics());
     let unused = METRICS.iter().filter(|metric| {
-        !asked.contains(&metric.name) && cells.iter().all(|cell| is_unused(metric, &cell.spec))
+        !asked.contains(&metric.id.into())
+            && !cells.iter().any(|cell| metric.needs.is_in(&cell.spec))
     });
     unused
         .map(|metric| metric.name)
         .chain(plan.axes.iter().map(Axis::column))
         .map(str::to_owned)
         .collect()
-}
-
-/// Returns whether a metric is about a component that the cluster does not have.
-fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
-    let (has_mirrors, has_share_groups) = (
-        !spec.lag.mirrors.is_empty(),
-        !spec.lag.share_groups.is_empty(),
-    );
-    let has_timestamps = spec.topics.iter().any(|topic| topic.timestamps.is_some());
-    let has_consumers = !spec.consumers.is_empty();
-    let parts = [
-        ("records_read", has_consumers),
-        ("records_missed", has_consumers),
-        ("consumer_", has_consumers),
-        ("mirror_", has_mirrors),
-        ("share_", has_share_groups),
-        ("lag_records_", has_mirrors || has_share_groups),
-        ("timestamp_", has_timestamps),
-        ("log_append_time_", has_timestamps),
-        ("utilisation_", spec.has_limits()),
-        ("network_full_", spec.has_limits()),
-        ("disk_full_", spec.has_limits()),
-        ("throttled_", spec.has_limits()),
-    ];
-    parts
-        .iter()
-        .any(|(prefix, exists)| !exists && metric.name.starts_with(prefix))
 }

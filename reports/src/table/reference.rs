@@ -2,7 +2,7 @@
 
 use isrlab_runner::PROPORTIONS;
 use isrlab_scenarios::markdown::{code, table};
-use isrlab_sim::cluster::METRICS;
+use isrlab_sim::cluster::{METRICS, ReadAt};
 use itertools::Itertools;
 
 use super::events::kinds;
@@ -28,9 +28,9 @@ const COORDINATES: [&str; 3] = ["time_ms", "topic", "partition"];
 const METRICS_INTRODUCTION: &str = "
 ## Metrics
 
+A metric is read either at `duration`, when the load stops, or after the run has [settled](verdicts.md). \"The end\" means that time.
 The time of something that never happened has no value.
-The `share_lag_*` metrics also exist as `mirror_lag_RULE_*`, for [the rules](../findings/lag.md) `jira`, `jira_corrected`, `last_polled`,
-`end_offsets` and `flushed`. Where a row has two names, the second is the same metric for share groups. Records in flight do not count as being behind.
+`mirror_lag_RULE_*` is the lag that one of [the rules](../findings/lag.md) reports. Records in flight do not count as being behind.
 ";
 
 const EVENTS_INTRODUCTION: &str = "
@@ -84,17 +84,17 @@ fn section(Table { name, doc, columns }: Table) -> String {
     text + "\n" + &table(["column", "meaning"], rows)
 }
 
-/// Describes a metric that mirrors and share groups both have only once.
 fn metrics() -> String {
-    let listed = METRICS
-        .iter()
-        .filter(|it| !it.name.starts_with("mirror_lag_"));
-    let rows = listed.map(|metric| {
-        let of_mirrors = metric.name.replace("share_", "mirror_");
-        let described = METRICS.iter().find(|it| it.name == of_mirrors);
-        [code(metric.name), described.unwrap_or(metric).doc.into()]
+    let times = [
+        (ReadAt::Settled, "Read after settling"),
+        (ReadAt::EndOfLoad, "Read at the end of the load"),
+    ];
+    let sections = times.map(|(time, title)| {
+        let metrics = METRICS.iter().filter(|it| it.read_at == time);
+        let rows = metrics.map(|it| [code(it.name), it.doc.into()]);
+        format!("\n### {title}\n{}", table(["metric", "meaning"], rows))
     });
-    table(["metric", "meaning"], rows)
+    sections.concat()
 }
 
 fn events() -> String {

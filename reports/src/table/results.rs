@@ -1,7 +1,7 @@
 //! The tables of finished runs: their metrics, statistics over the seeds, and checks.
 
 use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunRecord, Status};
+use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunRecord, Statistic, Status};
 use isrlab_sim::cluster::{METRICS, MetricValue};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -35,7 +35,7 @@ impl SummaryRow {
 
     pub(crate) fn new(record: &RunRecord, outcome: Outcome, omitted: &[String]) -> Self {
         let has = |name: &str| omitted.iter().all(|it| it != name);
-        let indexes = (0..METRICS.len()).filter(|&index| has(METRICS[index].name));
+        let metrics = METRICS.iter().filter(|it| has(it.name));
         let text = |value| match value {
             MetricValue::Nanos(nanos) => Millis(nanos).to_string(),
             value => value.to_string(),
@@ -43,9 +43,7 @@ impl SummaryRow {
         SummaryRow {
             outcome,
             duration_ms: has("duration_ms").then_some(Millis(record.duration_ns)),
-            metrics: indexes
-                .map(|index| record.metric(index).map(text))
-                .collect(),
+            metrics: metrics.map(|it| record.metric(it.id).map(text)).collect(),
         }
     }
 }
@@ -60,7 +58,7 @@ pub(crate) struct CheckRow<'a> {
     kind: CheckKind,
     /// The name of the subject, or a sentence.
     name: &'a str,
-    /// The result of the worst run: `not-tested`, `held`, `undecided`, `allowed` or `violated`.
+    /// The result of the worst run: `not-tested`, `held`, `allowed` or `violated`.
     #[schemars(with = "String")]
     status: Status,
     /// Its effect on the exit code: `not-applicable`, `passed`, `tolerated`, `skipped`, `incomplete`, `nothing-ran`,
@@ -144,7 +142,7 @@ pub(crate) struct CellRow {
 }
 
 impl CellRow {
-    pub(crate) fn new(metric: &'static str, (moments, quantiles): &(Moments, Quantiles)) -> Self {
+    pub(crate) fn new(metric: Statistic, (moments, quantiles): &(Moments, Quantiles)) -> Self {
         // The midpoint of a bin may lie outside the measured range.
         let at = |share| {
             Some(Digits(
@@ -152,7 +150,7 @@ impl CellRow {
             ))
         };
         CellRow {
-            metric,
+            metric: metric.name(),
             unit: unit(metric),
             runs: moments.count(),
             mean: moments.mean().map(Digits),

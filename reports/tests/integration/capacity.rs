@@ -1,7 +1,7 @@
 //! The verdict, the tables and the figures of scenarios with limits.
 
 use isrlab_reports::document::Mark;
-use isrlab_runner::{ExitCode, Plan};
+use isrlab_runner::{ExitCode, Plan, Statistic};
 use isrlab_scenarios::Scenario;
 
 use crate::common::{Report, assert_has, run, varied};
@@ -48,7 +48,9 @@ fn replay(changes: &[(&str, &str)]) -> Report {
 }
 
 fn metric(report: &Report, name: &str) -> Option<f64> {
-    report.results.cells[0].metric(name).mean()
+    report.results.cells[0]
+        .metric(name.parse::<Statistic>().unwrap())
+        .mean()
 }
 
 #[test]
@@ -240,7 +242,8 @@ fn a_finished_move_is_no_problem_in_a_sweep_and_has_a_figure() {
     let report = run(&varied(plan, &["topic.t.size=4MB,8MB"]));
     for cell in &report.results.cells {
         assert_eq!(
-            ["isr_shrinks", "isr_stayed_out"].map(|name| cell.metric(name).max()),
+            ["isr_shrinks", "isr_stayed_out"]
+                .map(|name| cell.metric(name.parse::<Statistic>().unwrap()).max()),
             [Some(1.0), Some(0.0)]
         );
     }

@@ -343,7 +343,7 @@ fn lines_run_over_numbers_and_never_join_categories() {
     ];
     let sweep = |keys| {
         let mut plan = plan_of(crate::common::DEMO, "demo", &["post-4485"], 1);
-        plan.plots = vec!["produce_wait_ms_max"];
+        plan.plots = vec!["produce_wait_ms_max".parse().unwrap()];
         run(&varied(plan, keys))
             .figures
             .into_iter()

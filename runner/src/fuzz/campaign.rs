@@ -339,10 +339,12 @@ impl Campaign {
             let known = known.filter(|it| !it.check.evidence.starts_with(IN_THIN_RUN));
             match check.status {
                 // It could not be simulated.
-                Status::NotTested => check.kind == CheckKind::Premise,
+                Status::NotTested if !check.is_required_but_false() => {
+                    check.kind == CheckKind::Premise
+                }
                 Status::Held if !must_be_tested => false,
-                status => known.is_none_or(|it| {
-                    (it.check.status, it.runs) < (status, examples_max(&check.cause))
+                _ => known.is_none_or(|it| {
+                    (it.check.rank(), it.runs) < (check.rank(), examples_max(&check.cause))
                 }),
             }
         };

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use isrlab_scenarios::Expectation;
 use isrlab_scenarios::file::Fuzz;
 use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::cluster::metric::Component;
 use isrlab_sim::cluster::spec::{Arrivals, BrokerRef, FaultKind, Partitioner};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::membership::CaughtUpRule;
@@ -100,14 +101,15 @@ fn needs_all_partitions(expectation: &Expectation, spec: &ClusterSpec) -> Option
     });
     // Without metrics it is about the events of one partition.
     let mut needs_all = expectation.metrics().is_empty();
-    for name in expectation.metrics().iter().map(|it| it.name) {
-        let highest = expectation.bounds(name).map(|it| it.1);
-        let starts = ["isr_", "under_", "unavailable_", "leader_", "brokers_"];
-        needs_all |= match name {
-            _ if starts.iter().any(|it| name.starts_with(it)) => true,
-            "records_lost" | "records_duplicated" | "records_diverged" if highest? == 0.0 => false,
-            "records_failed" if has_room && highest? == 0.0 => false,
-            "produce_wait_ms_max" if has_room && highest? >= WAIT_MIN_MS => true,
+    for metric in expectation.metrics() {
+        use isrlab_sim::cluster::MetricId::*;
+        let highest = expectation.bounds(metric.id).map(|it| it.1);
+        needs_all |= match metric.id {
+            _ if metric.needs == Component::Controller => true,
+            RecordsLost | RecordsDuplicated | RecordsDiverged if highest? == 0.0 => false,
+            RecordsFailed if has_room && highest? == 0.0 => false,
+            ProduceWaitMsMax if has_room && highest? >= WAIT_MIN_MS => true,
+            UnavailableMs | UnavailableMsMax if highest? >= WAIT_MIN_MS => true,
             _ => return None,
         };
     }

@@ -1,5 +1,6 @@
 //! The `[[expect]]` tables.
 
+use isrlab_sim::cluster::metric::Component;
 use isrlab_sim::cluster::spec::PartitionRef;
 use isrlab_sim::cluster::{METRICS, Metric, PropertyHistory};
 use isrlab_sim::engine::SimTime;
@@ -246,7 +247,11 @@ impl CheckBuilder<'_> {
                 topic: None,
             });
         };
-        if let Some(metric) = condition.metrics().iter().find(|it| !it.per_topic) {
+        if let Some(metric) = condition
+            .metrics()
+            .iter()
+            .find(|it| it.needs != Component::Timestamps)
+        {
             let message = format!(
                 "cannot be combined with {}, a metric of the whole cluster",
                 metric.name

@@ -1,11 +1,11 @@
 //! Compares the changes of a partition with the `events` of an expectation.
 
-use isrlab_sim::cluster::metric::{Metric, Premise};
+use isrlab_sim::cluster::metric::Premise;
 use isrlab_sim::cluster::{Change, IsrChangeKind};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use itertools::Itertools;
 
-use super::{Run, Status, failure};
+use super::{Status, failure};
 use crate::file::PartitionChange::{Election, IsrExpand, IsrShrink};
 use crate::file::{Duration, ExpectedEvents, PartitionChange};
 
@@ -76,20 +76,11 @@ impl EventCheck {
         premises.collect()
     }
 
-    pub(super) fn evaluate(&self, run: Run<'_>) -> (Status, String) {
+    pub(super) fn evaluate(&self) -> (Status, String) {
         let all = || self.series.iter();
         let got = all().map(Series::describe_observed).join("; ");
-        let unchanged = Run {
-            written: run.actual,
-            ..run
-        };
-        if all().all(|it| it.fits(self.within, unchanged)) {
-            return match all().find_map(|it| it.counter()?.open_wait(run.summary)) {
-                Some(wait) => (Status::Undecided, format!("{got}, but {}", wait.reason)),
-                None => (Status::Held, got),
-            };
-        } else if all().all(|it| it.fits(self.within, run)) {
-            return run.undecided();
+        if all().all(|it| it.fits(self.within)) {
+            return (Status::Held, got);
         }
         let mut wanted = all().map(|it| describe(&it.expected)).join("; ");
         if !self.within.is_zero() {
@@ -109,15 +100,6 @@ impl Series {
         }
     }
 
-    /// Returns the metric that counts such changes in the whole cluster.
-    fn counter(&self) -> Option<&'static Metric> {
-        Metric::find(match self.expected.change {
-            IsrShrink => "isr_shrinks",
-            IsrExpand => "isr_expands",
-            Election => "leader_changes",
-        })
-    }
-
     fn record(&mut self, now: SimTime, change: PartitionChange, broker: i32) {
         let ExpectedEvents { at, leaders, .. } = &self.expected;
         if change != self.expected.change || self.expected.broker.is_some_and(|it| it != broker) {
@@ -135,31 +117,13 @@ impl Series {
         }
     }
 
-    /// Whether the changes are as expected, apart from those that a changed duration adds or cuts off.
-    fn fits(&self, within: SimDuration, run: Run<'_>) -> bool {
+    /// Whether the changes are as expected.
+    fn fits(&self, within: SimDuration) -> bool {
         let is_near = |(a, b): (&Duration, &Duration)| a.0.max(b.0) - a.0.min(b.0) <= within;
         let times_fit = self.expected.at.as_ref().is_none_or(|expected| {
-            let count_fits = match (
-                expected.get(self.times.len()),
-                self.times.get(expected.len()),
-            ) {
-                (Some(missing), _) => run.is_shorter() && missing.0 + within > run.actual,
-                // An empty list means never, however long the run.
-                (_, Some(extra)) => {
-                    run.is_longer() && !expected.is_empty() && extra.0 > run.written
-                }
-                _ => true,
-            };
-            count_fits && expected.iter().zip(&self.times).all(is_near)
+            expected.len() == self.times.len() && expected.iter().zip(&self.times).all(is_near)
         });
-        let leaders_fit = self.expected.leaders.as_ref().is_none_or(|expected| {
-            *expected == self.brokers
-                || run.is_shorter() && expected.starts_with(&self.brokers)
-                || run.is_longer()
-                    && self.brokers.starts_with(expected)
-                    && self.times[expected.len() - 1].0 > run.written
-        });
-        times_fit && leaders_fit
+        times_fit && (self.expected.leaders.as_ref()).is_none_or(|it| *it == self.brokers)
     }
 
     fn describe_observed(&self) -> String {

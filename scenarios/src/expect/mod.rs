@@ -7,9 +7,9 @@ mod observer;
 mod sample;
 
 pub(crate) use events::{EventCheck, Series};
-use isrlab_sim::cluster::RunSummary;
-use isrlab_sim::cluster::metric::{Metric, Premise};
-use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::cluster::metric::{Metric, MetricId, Premise};
+use isrlab_sim::cluster::{ReadAt, RunSummary};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
@@ -96,12 +96,10 @@ impl<Q> Condition<Q> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// Its premise never held.
+    /// Its premise never held, or the run or search did not get far enough.
     NotTested,
     /// It had something to test, and passed.
     Held,
-    /// The run ended before it held or was violated.
-    Undecided,
     /// It is violated, and that was expected or allowed.
     Allowed,
     /// It is violated, and nothing excuses that.
@@ -119,44 +117,11 @@ pub struct Verdict {
     pub evidence: String,
 }
 
-/// A finished run. An override can make its duration differ from the one that expectations assume.
+/// A finished run.
 #[derive(Clone, Copy)]
 pub(crate) struct Run<'a> {
     pub summary: &'a RunSummary,
     pub observer: &'a ExpectationObserver,
-    /// The duration that the expectation assumes.
-    pub written: SimDuration,
-    pub actual: SimDuration,
-}
-
-impl Run<'_> {
-    fn is_shorter(self) -> bool {
-        self.actual < self.written
-    }
-
-    fn is_longer(self) -> bool {
-        self.actual > self.written
-    }
-
-    fn undecided(self) -> (Status, String) {
-        let reason = format!("it assumes a run of {}, not {}", self.written, self.actual);
-        (Status::Undecided, reason)
-    }
-
-    /// `found` has whether an observation is the wanted one, and its text. A shorter run may lack it.
-    fn compare(
-        self,
-        found: Option<(bool, String)>,
-        missing: &str,
-        wanted: &str,
-    ) -> (Status, String) {
-        match found {
-            Some((true, got)) => (Status::Held, got),
-            Some((false, got)) => failure(&got, wanted),
-            None if self.is_shorter() => self.undecided(),
-            None => failure(missing, wanted),
-        }
-    }
 }
 
 const EXPECTED: &str = ", expected ";
@@ -195,7 +160,7 @@ impl Expectation {
 
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
     /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
-    pub fn bounds(&self, metric: &str) -> Option<(f64, f64)> {
+    pub fn bounds(&self, metric: MetricId) -> Option<(f64, f64)> {
         let Check::Metrics {
             condition,
             topic: None,
@@ -300,12 +265,7 @@ impl Expectation {
         }
     }
 
-    pub(crate) fn evaluate(&self, mut run: Run<'_>) -> Verdict {
-        // An expectation about every run is also about a longer one.
-        if !self.is_as_written {
-            run.written = run.written.max(run.actual);
-        }
-        let needs_whole_run = matches!(self.check, Check::Metrics { .. } | Check::Events(_));
+    pub(crate) fn evaluate(&self, run: Run<'_>) -> Verdict {
         let is_excused = self.is_conditional()
             && self
                 .given
@@ -314,7 +274,6 @@ impl Expectation {
         let (status, evidence) = match (self.compare(run), self.unmet_premise(run.summary)) {
             (_, Some(premise)) if is_excused => never_happened(premise),
             ((Status::Held, _), Some(premise)) => never_happened(premise),
-            ((Status::Held, _), _) if needs_whole_run && run.is_shorter() => run.undecided(),
             (result, _) => result,
         };
         Verdict {
@@ -337,27 +296,34 @@ impl Expectation {
         };
         match &self.given {
             Some(given) if !given.is_certain(summary) => Some(&given.text),
-            _ => Some(premises.iter().find(|it| !(it.holds)(summary))?.sentence),
+            _ => Some(
+                premises
+                    .iter()
+                    .find(|it| !(it.holds)(summary.at(ReadAt::EndOfLoad)))?
+                    .sentence,
+            ),
         }
     }
 
     fn compare(&self, run: Run<'_>) -> (Status, String) {
-        let Run {
-            summary, observer, ..
-        } = run;
+        let Run { summary, observer } = run;
         match &self.check {
             Check::Metrics { condition, topic } => {
                 let of_topic = topic.map(|topic| summary.for_topic(topic));
-                let summary = of_topic.as_ref().unwrap_or(summary);
-                condition.evaluate(Run { summary, ..run })
+                condition.evaluate(of_topic.as_ref().unwrap_or(summary))
+            }
+            Check::Sample(SampleCheck { at, .. }) | Check::ViolatesAt { at, .. }
+                if *at > observer.end_of_load =>
+            {
+                (Status::NotTested, format!("the run ended before {at}"))
             }
             Check::Sample(SampleCheck { at, condition, .. }) => {
                 let found = observer.samples.get(&self.index).cloned();
                 let wanted = format!("{} at {at}", condition.text);
-                found.unwrap_or_else(|| run.compare(None, "no sample", &wanted))
+                found.unwrap_or_else(|| failure("no sample", &wanted))
             }
             Check::Events(_) | Check::OutOfScope => match observer.events.get(&self.index) {
-                Some(check) => check.evaluate(run),
+                Some(check) => check.evaluate(),
                 None => (Status::Violated, "the run was not observed".to_owned()),
             },
             Check::Violates(property, cause) => {
@@ -370,10 +336,11 @@ impl Expectation {
                 let got = best.map_or(NO_VIOLATION.into(), |it| {
                     violated(property.name(), Some(it.cause))
                 });
-                let found = best
-                    .filter(|it| self.expects(it))
-                    .map(|_| (true, got.clone()));
-                run.compare(found, &got, &violated(property.name(), *cause))
+                if best.is_some_and(|it| self.expects(it)) {
+                    (Status::Held, got)
+                } else {
+                    failure(&got, &violated(property.name(), *cause))
+                }
             }
             Check::ViolatesInvariant(name) => {
                 let mut results = summary.invariants.iter();
@@ -381,11 +348,10 @@ impl Expectation {
                 let first = results
                     .find(|it| it.name == *name)
                     .and_then(|it| it.violation.as_ref());
-                run.compare(
-                    first.map(|it| (true, format!("{wanted} at {}", it.at))),
-                    NO_VIOLATION,
-                    &wanted,
-                )
+                match first {
+                    Some(it) => (Status::Held, format!("{wanted} at {}", it.at)),
+                    None => failure(NO_VIOLATION, &wanted),
+                }
             }
             &Check::ViolatesAt {
                 name,
@@ -394,15 +360,20 @@ impl Expectation {
             } => {
                 let describe =
                     |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
-                let history = summary
+                let names = match summary
                     .properties
                     .get(partition)
-                    .filter(|_| at <= SimTime::ZERO + run.actual);
-                let found = history.map(|it| match it.violated_at(at) {
-                    [] => (name == NOTHING, describe(&[NOTHING])),
-                    names => (names.contains(&name), describe(names)),
-                });
-                run.compare(found, "no sample", &describe(&[name]))
+                    .map(|it| it.violated_at(at))
+                {
+                    None => return failure("no sample", &describe(&[name])),
+                    Some([]) => &[NOTHING],
+                    Some(names) => names,
+                };
+                if names.contains(&name) {
+                    (Status::Held, describe(names))
+                } else {
+                    failure(&describe(names), &describe(&[name]))
+                }
             }
         }
     }

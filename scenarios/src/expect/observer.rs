@@ -12,6 +12,8 @@ use super::{Check, EventCheck, Expectation, SampleCheck, Status};
 /// run: it keeps the expected number of events and a few more.
 #[derive(Clone, Debug, Default)]
 pub struct ExpectationObserver {
+    /// Later changes do not count, as in the metrics of leaders and ISRs.
+    pub(super) end_of_load: SimTime,
     /// By the index of the expectation.
     pub(super) events: BTreeMap<usize, EventCheck>,
     /// The results of [`SampleCheck::evaluate`], by the index of the expectation.
@@ -20,8 +22,15 @@ pub struct ExpectationObserver {
 }
 
 impl ExpectationObserver {
-    pub(crate) fn for_expectations(expectations: &[Expectation], profile: &Profile) -> Self {
-        let mut observer = ExpectationObserver::default();
+    pub(crate) fn for_expectations(
+        expectations: &[Expectation],
+        profile: &Profile,
+        end_of_load: SimTime,
+    ) -> Self {
+        let mut observer = ExpectationObserver {
+            end_of_load,
+            ..Self::default()
+        };
         for Expectation { index, check, .. } in
             expectations.iter().filter(|it| it.applies_to(profile))
         {
@@ -42,7 +51,7 @@ impl ExpectationObserver {
 impl Observer for ExpectationObserver {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(change) => self
+            Event::Change(change) if at <= self.end_of_load => self
                 .events
                 .values_mut()
                 .for_each(|it| it.observe(at, change)),

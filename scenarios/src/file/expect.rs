@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{Duration, ExpectationScope, ProfileName};
 
 /// A check of a run's results. It has exactly one of `holds`, `events` and `violates`.
-/// [Verdicts](verdicts.md#expectations) has an example, and says when it is undecided or not
+/// [Verdicts](verdicts.md#expectations) has an example, and says when it is not
 /// tested.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

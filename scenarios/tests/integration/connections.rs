@@ -8,7 +8,7 @@ const POWER: &str = "kind = 'power-loss', at = '10s', broker = 1, unflushed = '0
 
 fn seconds(summary: &RunSummary, name: &str) -> f64 {
     let metric = METRICS.iter().find(|it| it.name == name).unwrap();
-    ((metric.value)(summary).unwrap().as_f64() / 1e3).round()
+    (metric.value(summary).unwrap().as_f64() / 1e3).round()
 }
 
 #[test]

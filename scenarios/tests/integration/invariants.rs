@@ -141,7 +141,7 @@ fn unknown_offsets_decide_nothing() {
         "premise = 'in_isr', condition = 'hw <= leo && lag < 400'",
     );
     assert_eq!(
-        (held.violation, held.is_tested, held.was_undecided),
+        (held.violation, held.is_tested, held.was_unknown),
         (None, true, true)
     );
     let down = "premise = 'time > 11s && time < 12s'";

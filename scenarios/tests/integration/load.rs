@@ -219,7 +219,7 @@ fn librdkafka_refuses_records_when_100_000_wait() {
 }
 
 fn metric(summary: &RunSummary, name: &str) -> f64 {
-    let value = Metric::find(name).unwrap().value;
+    let value = |summary| Metric::find(name).unwrap().value(summary);
     value(summary).unwrap().as_f64()
 }
 

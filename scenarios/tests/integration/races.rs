@@ -17,11 +17,7 @@ fn run(version: &str, tables: &str, seed: u64) -> RunSummary {
 /// Returns the numbers of ISR shrinks that 20 seeds give.
 fn shrinks(version: &str, tables: &str) -> BTreeSet<u64> {
     let metric = Metric::find("isr_shrinks").unwrap();
-    let count = |seed| {
-        (metric.value)(&run(version, tables, seed))
-            .unwrap()
-            .as_f64() as u64
-    };
+    let count = |seed| metric.value(&run(version, tables, seed)).unwrap().as_f64() as u64;
     (0..20).map(count).collect()
 }
 

@@ -134,7 +134,7 @@ fn a_mirror_fails_with_its_producer() {
             &overrides.replace('@', "mirror.m.producer.override."),
         );
         assert_eq!(
-            (failed.value)(&summary).unwrap().as_f64(),
+            failed.value(&summary).unwrap().as_f64(),
             expected,
             "{overrides}"
         );

@@ -1,11 +1,11 @@
 //! How expectations are evaluated.
 
 use IsrChangeKind::{Expand, Shrink};
-use Status::{Held, NotTested, Undecided, Violated};
+use Status::{Held, NotTested, Violated};
 use isrlab_scenarios::{ExpectationObserver, Scenario, Status, Verdict};
 use isrlab_sim::cluster::{
-    Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
-    RunSummary,
+    Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, MetricId,
+    Observer, RunSummary,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::TimeMs;
@@ -19,8 +19,6 @@ fn scenario(expect: &str) -> Scenario {
     );
     Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"))
 }
-
-const AS_WRITTEN: &str = "scope = 'as-written'";
 
 type Timed = (SimTime, Event<'static>);
 
@@ -163,13 +161,11 @@ fn metrics_are_compared_and_shown_in_their_unit() {
 }
 
 #[test]
-fn no_operator_turns_an_open_wait_into_a_pass() {
-    let mut summary = checked();
-    (
-        summary.ends_before_change,
-        summary.requests,
-        summary.history.records.stuck,
-    ) = (true, 1, 5);
+fn the_values_decide_with_every_operator() {
+    let summary = RunSummary {
+        requests: 1,
+        ..checked()
+    };
     assert_statuses(
         &summary,
         &[
@@ -177,22 +173,22 @@ fn no_operator_turns_an_open_wait_into_a_pass() {
             ("isr_shrinks >= 4", Violated),
             ("isr_shrinks <= 2", Violated),
             ("isr_shrinks != 2", Held),
-            ("isr_shrinks == 3", Undecided),
-            ("isr_shrinks != 4", Undecided),
-            ("!(isr_shrinks > 9)", Undecided),
-            ("(isr_shrinks > 9) == false", Undecided),
-            ("9 - isr_shrinks > 0", Undecided),
-            ("isr_shrinks * -1 > -9", Undecided),
-            ("isr_shrinks / 1000000000000 == 0", Undecided),
+            ("isr_shrinks == 3", Held),
+            ("isr_shrinks != 4", Held),
+            ("!(isr_shrinks > 9)", Held),
+            ("(isr_shrinks > 9) == false", Held),
+            ("9 - isr_shrinks > 0", Held),
+            ("isr_shrinks * -1 > -9", Held),
+            ("isr_shrinks / 1000000000000 == 0", Held),
             ("leader_changes <= isr_shrinks", Held),
-            ("brokers_fenced <= isr_shrinks", Undecided),
-            ("max(isr_shrinks, 1) < 9", Undecided),
+            ("brokers_fenced <= isr_shrinks", Held),
+            ("max(isr_shrinks, 1) < 9", Held),
             ("isr_shrinks < 9 || isr_flaps == 0", Held),
-            ("isr_shrinks < 9 || isr_flaps == 1", Undecided),
-            ("isr_shrinks < 9 && isr_flaps == 0", Undecided),
+            ("isr_shrinks < 9 || isr_flaps == 1", Held),
+            ("isr_shrinks < 9 && isr_flaps == 0", Held),
             ("isr_shrinks < 9 && isr_flaps == 1", Violated),
             ("records_failed * 2 <= 10", Held),
-            ("records_failed * 2 < 10", Undecided),
+            ("records_failed * 2 < 10", Held),
         ],
     );
 }
@@ -215,9 +211,9 @@ fn a_missing_value_is_not_tested_and_a_missing_event_is_late() {
             ("isr_change_last_ms > 30s", NotTested),
             ("isr_shrink_first_ms > 60s", Held),
             ("!(isr_shrink_first_ms <= 20s)", Held),
-            ("isr_shrink_first_ms > 61s", Undecided),
+            ("isr_shrink_first_ms > 61s", NotTested),
             ("isr_shrink_first_ms <= 1h", Violated),
-            ("isr_shrink_first_ms == recovery_ms", Undecided),
+            ("isr_shrink_first_ms == recovery_ms", NotTested),
             ("consumer_caught_up_ms <= 1h", Violated),
         ],
     );
@@ -284,7 +280,8 @@ fn only_required_comparisons_are_limits() {
         ("isr_shrinks < 3 || isr_flaps == 0", None),
     ] {
         assert_eq!(
-            scenario(&format!("holds = '{condition}'")).expectations()[0].bounds("isr_shrinks"),
+            scenario(&format!("holds = '{condition}'")).expectations()[0]
+                .bounds(MetricId::IsrShrinks),
             bounds
         );
     }
@@ -309,10 +306,11 @@ fn expectations_apply_only_under_their_profiles() {
 }
 
 #[test]
-fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
+fn events_count_until_the_end_of_the_load() {
     for (duration, seconds, expect, status) in [
-        ("30s", &[20][..], events("['20s']", ""), Undecided),
-        ("30s", &[20], events("['20s', '40s']", ""), Undecided),
+        ("30s", &[20][..], events("['20s']", ""), Held),
+        ("30s", &[20, 31], events("['20s']", ""), Held),
+        ("30s", &[20], events("['20s', '40s']", ""), Violated),
         ("30s", &[20], events("['21s', '40s']", ""), Violated),
         ("30s", &[20], events("['20s', '30s', '40s']", ""), Violated),
         ("30s", &[20], events("[]", "['40s']"), Violated),
@@ -320,23 +318,12 @@ fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
             "30s",
             &[20],
             events("['20s', '29.999s']", "") + "within = '5ms'",
-            Undecided,
+            Violated,
         ),
         ("90s", &[20], events("['20s']", ""), Held),
         ("90s", &[20, 70], events("['20s']", ""), Violated),
-        (
-            "90s",
-            &[20, 70],
-            events("['20s']", "") + AS_WRITTEN,
-            Undecided,
-        ),
-        (
-            "90s",
-            &[20, 50],
-            events("['20s']", "") + AS_WRITTEN,
-            Violated,
-        ),
-        ("90s", &[70], events("[]", "") + AS_WRITTEN, Violated),
+        ("90s", &[20, 50], events("['20s']", ""), Violated),
+        ("90s", &[70], events("[]", ""), Violated),
     ] {
         let changes = Vec::from_iter(seconds.iter().map(|at| change(Shrink, at * 1_000, 2, &[2])));
         assert_eq!(
@@ -348,12 +335,12 @@ fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
 }
 
 #[test]
-fn a_bound_on_a_metric_assumes_the_written_duration() {
+fn another_duration_excuses_no_value() {
     for (seconds, condition, status) in [
-        (30, "isr_shrinks == 5", Undecided),
+        (30, "isr_shrinks == 5", Violated),
         (30, "isr_shrinks <= 2", Violated),
         (30, "isr_shrinks == 5 && !(isr_shrinks > 2)", Violated),
-        (30, "isr_flaps == 0", Undecided),
+        (30, "isr_flaps == 0", Held),
         (30, "isr_flaps == isr_shrinks", Violated),
         (30, "isr_shrinks * 100 <= events", Violated),
         (90, "isr_shrinks == 3", Held),
@@ -361,7 +348,7 @@ fn a_bound_on_a_metric_assumes_the_written_duration() {
         (90, "isr_shrinks <= 2", Violated),
         (90, "isr_shrinks >= 4", Violated),
         (90, "isr_shrinks == 0", Violated),
-        (30, "isr_shrink_first_ms == 40s", Undecided),
+        (30, "isr_shrink_first_ms == 40s", Violated),
         (30, "isr_shrink_first_ms == 20s", Violated),
         (60, "isr_shrink_first_ms == 20s", Violated),
     ] {
@@ -380,24 +367,20 @@ fn a_bound_on_a_metric_assumes_the_written_duration() {
 }
 
 #[test]
-fn a_pending_change_leaves_its_events_undecided() {
-    let mut summary = checked();
-    summary.ends_before_change = true;
-    for (change, awaits_election, status) in [
-        ("isr-shrink", false, Undecided),
-        ("election", false, Held),
-        ("election", true, Undecided),
-    ] {
-        summary.ends_before_election = awaits_election;
-        let expect = format!("of = 'b-0'\nevents = [{{ change = '{change}', at = [] }}]");
-        assert_eq!(evaluate("60s", &expect, &[], &summary).status, status);
-    }
+fn a_sample_after_the_end_is_not_tested() {
+    let expect = "of = 'b-0'\nat = '40s'\nholds = 'hw > 0'";
+    assert_eq!(evaluate("30s", expect, &[], &checked()).status, NotTested);
 }
 
 #[test]
 fn a_latency_limit_fails_if_every_record_does() {
     let mut summary = checked();
     summary.history.records.failed = 5;
+    summary
+        .history
+        .latency_at_worst
+        .get_or_insert_default()
+        .p99_ns = u64::MAX;
     for duration in ["30s", "60s"] {
         let verdict = evaluate(
             duration,

@@ -32,7 +32,7 @@ mod summary;
 mod timestamps;
 mod world;
 
-pub use metric::{METRICS, Metric, MetricValue};
+pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use observer::*;
 pub use properties::PropertyHistory;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};

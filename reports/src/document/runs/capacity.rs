@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_runner::OVERLOAD;
-use isrlab_sim::cluster::{Bottleneck, Forecast, LimitKind, OperationSummary};
+use isrlab_sim::cluster::{Bottleneck, Forecast, LimitKind, MetricId, OperationSummary};
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -113,8 +113,9 @@ fn operation(operation: &OperationSummary) -> String {
 /// Assumes that the waiting records are as large as the appended ones.
 fn overload(RunDetails { record, .. }: &RunDetails) -> Option<String> {
     record.checks.iter().find(|check| check.name == OVERLOAD)?;
-    let appended = record.value("bytes_appended_per_s")?;
-    let offered = appended * record.value("records_offered")? / record.value("records_appended")?;
+    let appended = record.value(MetricId::BytesAppendedPerS)?;
+    let offered = appended * record.value(MetricId::RecordsOffered)?
+        / record.value(MetricId::RecordsAppended)?;
     (appended > 0.0).then(|| {
         format!(
             "about {}/s were offered, and {}/s appended",
@@ -182,8 +183,8 @@ fn warning(run: &RunDetails) -> Option<String> {
         .iter()
         .map(|it| it.storage.records as f64 * f64::from(it.storage.record_bytes))
         .sum();
-    let [rate, backlog] = ["replicated_bytes_per_s_max", "catch_up_bytes_max"]
-        .map(|name| run.record.value(name).unwrap_or(0.0));
+    let [rate, backlog] = [MetricId::ReplicatedBytesPerSMax, MetricId::CatchUpBytesMax]
+        .map(|id| run.record.value(id).unwrap_or(0.0));
     if run.spec.has_shared_limits() {
         return None;
     }

@@ -68,7 +68,6 @@ pub(crate) fn result_in(results: &Results, cell: usize, name: &str) -> &'static 
     match same.map(|it| it.check.status).max() {
         None | Some(Status::NotTested) => "not tested",
         Some(Status::Held) => "held",
-        Some(Status::Undecided) => "undecided",
         Some(Status::Allowed | Status::Violated) => "violated",
     }
 }

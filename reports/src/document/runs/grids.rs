@@ -2,9 +2,10 @@
 //!
 //! The last key runs across, and the others down.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Status};
+use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic};
+use isrlab_sim::cluster::MetricId;
 use itertools::Itertools;
 
 use crate::document::{Block, Section, TableBuilder};
@@ -30,13 +31,6 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
     let seeds = grid.results.plan.seeds.count;
     let has_seeds = seeds > 1 && !(all_pass && grid.is_large());
     let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
-    let undecided_cells: BTreeSet<_> = grid
-        .results
-        .checks
-        .iter()
-        .filter(|total| total.check.status == Status::Undecided)
-        .filter_map(|total| total.cell)
-        .collect();
     let outcome = |cell: &CellResult| {
         let text = match cell.outcome {
             Outcome::Failed | Outcome::Bug if has_seeds => {
@@ -44,9 +38,8 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
             }
             Outcome::Failed | Outcome::Bug => "✗",
             Outcome::Incomplete | Outcome::NothingRan => "?",
-            Outcome::Skipped if undecided_cells.contains(&cell.cell) => "undecided",
             Outcome::Skipped => "untested",
-            _ if cell.metric("records_lost").max() > Some(0.0) => "pass with loss",
+            _ if cell.metric(MetricId::RecordsLost).max() > Some(0.0) => "pass with loss",
             _ => "pass",
         };
         if has_seeds {
@@ -89,10 +82,10 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
             estimate.interval.take_if(|_| is_wide);
             estimate.text(metric)
         };
-        let name = if wording::label(metric) == metric {
+        let name = if wording::label(metric) == metric.name() {
             String::new()
         } else {
-            format!(" ({metric})")
+            format!(" ({})", metric.name())
         };
         blocks.push(Block::Rendered("\n".into(), maud::Markup::default()));
         blocks.extend(tables(
@@ -235,7 +228,7 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
     }
     let metrics = HEADLINES
         .iter()
-        .map(|row| row.metric)
+        .map(|row| row.metric.into())
         .chain(results.plan.asked_metrics())
         .collect_vec();
     let shown = grid.metrics();
@@ -250,12 +243,12 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
             point.remove(position);
             (cell.profile.clone(), point)
         });
-        let is_equal_in = |metrics: &[&str]| {
+        let is_equal_in = |metrics: &[Statistic]| {
             let values = |cell: &&CellResult| {
                 (
                     cell.runs_failed,
                     cell.outcome,
-                    metrics.iter().map(|name| cell.metric(name)).collect_vec(),
+                    metrics.iter().map(|&it| cell.metric(it)).collect_vec(),
                 )
             };
             lines

@@ -3,7 +3,10 @@
 use std::fmt::Display;
 
 use isrlab_runner::folder::CommandKind;
-use isrlab_runner::{CellResult, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Results};
+use isrlab_runner::{
+    CellResult, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Results, Statistic,
+};
+use isrlab_sim::cluster::MetricId::{self, *};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
@@ -21,45 +24,52 @@ pub(crate) const NAMED_MAX: usize = 3;
 
 /// Results that are no harm: the metric, another that must be above 0, and the clause.
 #[rustfmt::skip]
-const FACTS: [(&str, &str, &str); 6] = [
-    ("recovery_ms", "utilisation_percent_max", "all replicas were in sync after {}"),
-    ("recovery_ms", "throttled_max_ms", "all replicas were in sync after {}"),
-    ("mirror_backlog_max", "mirror_backlog_max", "the mirror backlog peaked at {}"),
-    ("share_backlog_max", "share_backlog_max", "the share backlog peaked at {}"),
-    ("timestamp_records_overwritten", "timestamp_records_accepted", "the leader overwrote timestamps: {}"),
-    ("consumer_caught_up_ms", "records_stored", "consumers caught up after {}"),
+const FACTS: [(MetricId, MetricId, &str); 6] = [
+    (RecoveryMs, UtilisationPercentMax, "all replicas were in sync after {}"),
+    (RecoveryMs, ThrottledMaxMs, "all replicas were in sync after {}"),
+    (MirrorBacklogMax, MirrorBacklogMax, "the mirror backlog peaked at {}"),
+    (ShareBacklogMax, ShareBacklogMax, "the share backlog peaked at {}"),
+    (TimestampRecordsOverwritten, TimestampRecordsAccepted, "the leader overwrote timestamps: {}"),
+    (ConsumerCaughtUpMs, RecordsStored, "consumers caught up after {}"),
 ];
 
-const LOSS: &str = "records_lost";
-const OUTAGE: &str = "unavailable_ms_max";
-const UNDER_MIN_ISR: &str = "under_min_isr_clock_ms";
-
 /// A headline with the first harm leaves out the second harm or fact, which usually has the same reason.
-const IMPLIED: [(&str, &str); 11] = [
-    ("mirror_backlog_last", "mirror_backlog_max"),
-    ("share_backlog_last", "share_backlog_max"),
-    ("mirror_records_skipped", "records_missed"),
-    ("mirror_backlog_last", "records_pending"),
-    ("produce_wait_ms_max", OUTAGE),
-    (OUTAGE, UNDER_MIN_ISR),
-    ("produce_wait_ms_max", "consumer_gap_ms_max"),
-    ("timestamp_records_rejected", "records_failed"),
-    ("mirror_records_duplicated", "records_duplicated"),
-    ("isr_flaps", "isr_left_at_end"),
-    ("isr_stayed_out", "isr_left_at_end"),
+const IMPLIED: [(MetricId, MetricId); 11] = [
+    (MirrorBacklogLast, MirrorBacklogMax),
+    (ShareBacklogLast, ShareBacklogMax),
+    (MirrorRecordsSkipped, RecordsMissed),
+    (MirrorBacklogLast, RecordsPending),
+    (ProduceWaitMsMax, UnavailableMsMax),
+    (UnavailableMsMax, UnderMinIsrClockMs),
+    (ProduceWaitMsMax, ConsumerGapMsMax),
+    (TimestampRecordsRejected, RecordsFailed),
+    (MirrorRecordsDuplicated, RecordsDuplicated),
+    (IsrFlaps, IsrLeftAtEnd),
+    (IsrStayedOut, IsrLeftAtEnd),
 ];
 
 /// Metrics that are part of a whole, with the metric of that whole.
-const WHOLES: [(&str, &str); 2] = [
-    (LOSS, "records_acked"),
-    ("records_pending", "records_offered"),
+const WHOLES: [(MetricId, MetricId); 2] = [
+    (RecordsLost, RecordsAcked),
+    (RecordsPending, RecordsOffered),
 ];
+
+/// A harm, and the cells that have it.
+struct Harm<'a> {
+    /// `None` if no metric shows it.
+    metric: Option<MetricId>,
+    /// `{}` stands for the value of the metric.
+    clause: &'a str,
+    cells: Vec<&'a CellResult>,
+}
 
 pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     let results = grid.results;
     let outcome = grid.results.outcome();
     let (plan, mut harms) = (&results.plan, harms(results));
-    let has_loss = harms.first().is_some_and(|(name, _)| *name == LOSS);
+    let has_loss = harms
+        .first()
+        .is_some_and(|it| it.metric == Some(RecordsLost));
     let is_real_pass = plan.kind == CommandKind::Reproduce && outcome <= Outcome::Skipped;
     let worst = worst_check(results, !harms.is_empty(), has_loss);
     let mut clauses = Vec::from_iter(worst.filter(|_| !is_real_pass));
@@ -77,21 +87,25 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
         let room = CLAUSES_MAX - clauses.len();
         if let Some(index) = harms
             .iter()
-            .position(|(_, cells)| cells.len() < results.cells.len())
+            .position(|it| it.cells.len() < results.cells.len())
             .filter(|&index| index >= room && room > 1)
         {
             harms.swap(room - 1, index);
         }
-        clauses.extend(harms.iter().take(room).map(|(name, cells)| match *name {
-            LOSS => harm_clause(grid, name, cells) + &loss_causes(results),
-            _ => harm_clause(grid, name, cells),
+        clauses.extend(harms.iter().take(room).map(|harm| match harm.metric {
+            Some(RecordsLost) => harm_clause(grid, harm) + &loss_causes(results),
+            _ => harm_clause(grid, harm),
         }));
         // A loss matters more than a check that does not fail the command.
         if has_loss && outcome <= Outcome::Skipped {
             clauses.rotate_left(CLAUSES_MAX - room);
         }
         if grid.keys.is_empty() {
-            let shown = harms.iter().take(room).map(|it| it.0).collect_vec();
+            let shown = harms
+                .iter()
+                .take(room)
+                .filter_map(|it| it.metric)
+                .collect_vec();
             clauses.extend(fact(results, &shown, clauses.is_empty()));
         }
         if is_real_pass {
@@ -207,43 +221,54 @@ fn cells_of<'a>(results: &'a Results, totals: &[&CheckTotal]) -> Vec<&'a CellRes
 }
 
 /// Returns each harm with its cells, the most serious first.
-fn harms(results: &Results) -> Vec<(&str, Vec<&CellResult>)> {
+fn harms(results: &Results) -> Vec<Harm<'_>> {
     let all = results
         .checks
         .iter()
         .filter(|total| total.check.kind == CheckKind::Harm);
-    let mut harms = grouped(all.map(|total| (total.check.name.as_str(), total)));
-    let rank = |name: &str| HEADLINES.iter().position(|row| row.metric == name);
-    harms.sort_by_key(|(name, _)| rank(name).or(rank("catch_up_bytes_last")));
-    let names = harms.iter().map(|(name, _)| *name).collect_vec();
-    harms.retain(|(name, _)| {
+    let groups = grouped(all.map(|total| (total.check.name.as_str(), total)));
+    let mut harms = Vec::from_iter(groups.into_iter().map(|(name, totals)| {
+        let row = Headline::of_harm(name);
+        Harm {
+            metric: row.map(|it| it.metric),
+            clause: row
+                .and_then(|it| it.harm.as_ref())
+                .map_or(name, |it| it.clause),
+            cells: cells_of(results, &totals),
+        }
+    }));
+    let rank = |id| HEADLINES.iter().position(|row| row.metric == id);
+    harms.sort_by_key(|it| rank(it.metric.unwrap_or(CatchUpBytesLast)));
+    let metrics = harms.iter().filter_map(|it| it.metric).collect_vec();
+    let is_shown = |id| {
         // The ISR of an offline partition can be too small as well. "Not writable" is true in both cases.
-        (*name == OUTAGE && names.contains(&UNDER_MIN_ISR))
-            || !IMPLIED
-                .iter()
-                .any(|(first, second)| second == name && names.contains(first))
-    });
+        (id == UnavailableMsMax && metrics.contains(&UnderMinIsrClockMs))
+            || !is_implied(id, &metrics)
+    };
+    harms.retain(|it| it.metric.is_none_or(is_shown));
     harms
-        .into_iter()
-        .map(|(name, totals)| (name, cells_of(results, &totals)))
-        .collect()
 }
 
-fn harm_clause(grid: &Grid<'_>, name: &str, cells: &[&CellResult]) -> String {
-    let clause = Headline::find(name)
-        .and_then(|row| row.harm.as_ref())
-        .map_or(name, |harm| harm.clause);
+fn is_implied(metric: MetricId, harms: &[MetricId]) -> bool {
+    harms.iter().any(|&harm| IMPLIED.contains(&(harm, metric)))
+}
+
+fn harm_clause(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
+    let (clause, cells) = (harm.clause, &harm.cells);
+    let shown = harm.metric.filter(|_| clause.contains("{}"));
     if !grid.keys.is_empty() {
-        let most = cells
-            .iter()
-            .filter_map(|cell| cell.metric(name).max())
-            .fold(0.0, f64::max);
-        let has_value = clause.contains("{}");
-        let clause = fill(clause, &wording::value(name, most), true);
+        let clause = shown.map_or(clause.to_owned(), |id| {
+            let values = cells.iter().filter_map(|cell| cell.metric(id).max());
+            fill(
+                clause,
+                &wording::value(id.into(), values.fold(0.0, f64::max)),
+                true,
+            )
+        });
         if cells.len() == grid.results.plan.cells() {
             return clause;
         }
-        let worst = if has_value && cells.len() > 1 {
+        let worst = if shown.is_some() && cells.len() > 1 {
             "the worst of "
         } else {
             ""
@@ -261,10 +286,10 @@ fn harm_clause(grid: &Grid<'_>, name: &str, cells: &[&CellResult]) -> String {
             under(grid.results, cells),
             grids::only_with(grid, cells)
         )
-    } else if clause.contains("{}") {
+    } else if let Some(id) = shown {
         fill(
             clause,
-            &comparison(grid.results, name),
+            &comparison(grid.results, id.into()),
             grid.results.plan.seeds.count > 1,
         )
     } else {
@@ -283,7 +308,7 @@ fn fill(clause: &str, value: &str, is_maximum: bool) -> String {
 }
 
 /// Returns the first of [`FACTS`] that applies. If there is no other clause, a metric of an expectation in which the profiles differ will do.
-fn fact(results: &Results, harms: &[&str], is_alone: bool) -> Option<String> {
+fn fact(results: &Results, harms: &[MetricId], is_alone: bool) -> Option<String> {
     let cells = &results.cells;
     let is_maximum = results.plan.seeds.count > 1;
     let is_set = |metric| {
@@ -297,13 +322,17 @@ fn fact(results: &Results, harms: &[&str], is_alone: bool) -> Option<String> {
             .all(|cell| cell.metric(metric).count() == cell.runs)
     };
     if let Some((metric, _, clause)) = FACTS
-        .iter()
-        .filter(|fact| !harms.iter().any(|harm| IMPLIED.contains(&(harm, fact.0))))
-        .find(|(metric, other, _)| is_set(metric) && is_set(other) && in_every_run(metric))
+        .into_iter()
+        .filter(|fact| !is_implied(fact.0, harms))
+        .find(|&(metric, other, _)| is_set(metric) && is_set(other) && in_every_run(metric))
     {
-        return Some(fill(clause, &comparison(results, metric), is_maximum));
+        return Some(fill(
+            clause,
+            &comparison(results, metric.into()),
+            is_maximum,
+        ));
     }
-    let differs = |metric: &&str| {
+    let differs = |&metric: &Statistic| {
         is_alone
             && !cells
                 .iter()
@@ -312,16 +341,16 @@ fn fact(results: &Results, harms: &[&str], is_alone: bool) -> Option<String> {
     };
     let metric = results.plan.asked_metrics().into_iter().find(differs)?;
     Some(fill(
-        &format!("the metric {metric} is {{}}"),
+        &format!("the metric {} is {{}}", metric.name()),
         &comparison(results, metric),
         is_maximum,
     ))
 }
 
 /// Returns `7 s under kafka-2.4, 17.6 s under kafka-2.5`. Of many values it has the lowest and the highest.
-fn comparison(results: &Results, metric: &str) -> String {
+fn comparison(results: &Results, metric: Statistic) -> String {
     let max = |cell: &CellResult| cell.metric(metric).max();
-    let whole = WHOLES.iter().find(|(part, _)| *part == metric);
+    let whole = WHOLES.into_iter().find(|&(part, _)| metric == part.into());
     let text = |cell: &CellResult| match (
         max(cell),
         whole.and_then(|(_, whole)| cell.metric(whole).max()),

@@ -15,8 +15,8 @@ mod story;
 mod timestamps;
 
 use isrlab_runner::folder::{CommandKind, Folder};
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Headline, Plan, Results, VERSION};
-use isrlab_sim::cluster::METRICS;
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Plan, Results, Statistic, VERSION};
+use isrlab_sim::cluster::{METRICS, MetricId};
 use itertools::Itertools;
 pub use real::reproduction;
 use serde_json::json;
@@ -30,16 +30,16 @@ use crate::run_log::{Details, RunDetails};
 use crate::wording;
 
 /// The metrics that the table of results has besides those of harms and expectations, unless they are 0.
-const ALWAYS_SHOWN: [&str; 9] = [
-    "records_lost",
-    "records_failed",
-    "under_min_isr_clock_ms",
-    "under_replicated_clock_ms",
-    "isr_shrinks",
-    "isr_expands",
-    "isr_shrink_first_ms",
-    "produce_latency_p99_ms",
-    "records_appended",
+const ALWAYS_SHOWN: [MetricId; 9] = [
+    MetricId::RecordsLost,
+    MetricId::RecordsFailed,
+    MetricId::UnderMinIsrClockMs,
+    MetricId::UnderReplicatedClockMs,
+    MetricId::IsrShrinks,
+    MetricId::IsrExpands,
+    MetricId::IsrShrinkFirstMs,
+    MetricId::ProduceLatencyP99Ms,
+    MetricId::RecordsAppended,
 ];
 const UNLABELLED_MAX: usize = 2;
 /// The maximum number of rows in a table of details.
@@ -63,8 +63,8 @@ pub fn runs(
         let value = |metric| run.record.value(metric).unwrap_or(0.0);
         run.log.layout.partitions.len() == 1
             && !run.spec.has_limits()
-            && value("isr_shrinks") > 0.0
-            && value("leader_changes") == 0.0
+            && value(MetricId::IsrShrinks) > 0.0
+            && value(MetricId::LeaderChanges) == 0.0
     });
     let figures = figures
         .iter()
@@ -181,14 +181,14 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     } = grid.results;
     // Many metrics without a label would swamp the table. checks.csv and the page have their values.
     let (mut asked, unlabelled): (Vec<_>, Vec<_>) = (plan.asked_metrics().into_iter().unique())
-        .partition(|metric| Headline::find(metric).is_some());
+        .partition(|it| it.metric().is_some_and(|it| it.label.is_some()));
     if unlabelled.len() <= UNLABELLED_MAX || plan.kind == CommandKind::Sweep {
         asked.extend(unlabelled);
     }
     let shown = HEADLINES.iter().filter(|row| {
         let is_harm = checks
             .iter()
-            .any(|it| it.check.kind == CheckKind::Harm && it.check.name == row.metric);
+            .any(|it| it.check.kind == CheckKind::Harm && it.check.name == row.name());
         ALWAYS_SHOWN.contains(&row.metric)
             || (is_harm
                 && row
@@ -196,9 +196,9 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
                     .as_ref()
                     .is_some_and(|harm| harm.clause.contains("{}")))
     });
-    let flapped = (plan.seeds.count > 1).then_some("flapped");
+    let flapped = (plan.seeds.count > 1).then_some(Statistic::FLAPPED);
     let all = shown
-        .map(|row| row.metric)
+        .map(|row| row.metric.into())
         .chain(flapped)
         .chain(asked)
         .unique();
@@ -209,9 +209,10 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
             .flatten()
     };
     let (zeros, metrics): (Vec<_>, Vec<_>) = all
-        .filter(|metric| extremes(metric).count() > 0)
-        .partition(|metric| extremes(metric).all(|value| value == 0.0));
-    let number = |metric: &str, value| Cell::number(value, |value| wording::value(metric, value));
+        .filter(|&metric| extremes(metric).count() > 0)
+        .partition(|&metric| extremes(metric).all(|value| value == 0.0));
+    let number =
+        |metric: Statistic, value| Cell::number(value, |value| wording::value(metric, value));
     let table = if plan.seeds.count == 1 {
         let mut table = TableBuilder::new("Results", cells);
         table.text("profile", |cell| cell.profile.clone());
@@ -229,27 +230,27 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
         }
         table.build()
     } else {
-        let extreme = |metric: &str, value: Option<f64>| {
-            number(metric, value.filter(|_| wording::unit(metric) != "share"))
+        let extreme = |metric: Statistic, value: Option<f64>| {
+            number(metric, value.filter(|_| !metric.is_share()))
         };
         TableBuilder::new("Results", metrics.into_iter().cartesian_product(cells))
-            .text("metric", |(metric, _)| wording::label(metric))
+            .text("metric", |&(metric, _)| wording::label(metric))
             .text("profile", |(_, cell)| cell.profile.clone())
-            .number("runs", |(metric, cell)| {
+            .number("runs", |&(metric, cell)| {
                 Cell::count(cell.metric(metric).count())
             })
             .help("Runs in which the metric has a value")
-            .number("mean (95 % interval)", |(metric, cell)| {
+            .number("mean (95 % interval)", |&(metric, cell)| {
                 if wording::is_maximum(metric) {
                     "–".into()
                 } else {
                     Estimate::of(cell, metric).text(metric).into()
                 }
             })
-            .number("min", |(metric, cell)| {
+            .number("min", |&(metric, cell)| {
                 extreme(metric, cell.metric(metric).min())
             })
-            .number("max", |(metric, cell)| {
+            .number("max", |&(metric, cell)| {
                 extreme(metric, cell.metric(metric).max())
             })
             .build()
@@ -257,7 +258,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     // Without a network between producers and brokers there is no latency to measure.
     let zeros = zeros
         .into_iter()
-        .filter(|metric| !metric.contains("latency"))
+        .filter(|&metric| metric != MetricId::ProduceLatencyP99Ms.into())
         .map(wording::label)
         .join(", ");
     let note = (!zeros.is_empty()).then(|| format!("Always 0: {zeros}."));
@@ -267,8 +268,8 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
 /// Tabulates every metric that is not 0, unless keys are varied.
 fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
     let cells = &grid.results.cells;
-    let is_set = |cell: &CellResult, name| {
-        Estimate::of(cell, name)
+    let is_set = |cell: &CellResult, metric| {
+        Estimate::of(cell, metric)
             .value
             .is_some_and(|value| value != 0.0)
     };
@@ -277,16 +278,16 @@ fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
             "All metrics",
             METRICS
                 .iter()
-                .map(|it| it.name)
-                .filter(|name| cells.iter().any(|cell| is_set(cell, name))),
+                .map(|it| Statistic::from(it.id))
+                .filter(|&metric| cells.iter().any(|cell| is_set(cell, metric))),
         );
-        table.text("metric", |name| Cell {
-            subtext: format!("{name}: {}", wording::doc(name)),
-            ..grid.title(name).into()
+        table.text("metric", |&metric| Cell {
+            subtext: format!("{}: {}", metric.name(), wording::doc(metric)),
+            ..grid.title(metric).into()
         });
         for cell in cells {
-            table.number(&cell.profile, |name| {
-                Estimate::of(cell, name).text(name).into()
+            table.number(&cell.profile, |&metric| {
+                Estimate::of(cell, metric).text(metric).into()
             });
         }
         Block::collapsed("Every metric that is not 0", [table.build()])

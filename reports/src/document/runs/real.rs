@@ -1,7 +1,7 @@
 //! The document of runs on real brokers: that of a replay, with the simulation beside the results.
 
 use isrlab_runner::folder::{Folder, RUN_PREFIX};
-use isrlab_runner::{HEADLINES, Outcome, Reproduction, Results, Row};
+use isrlab_runner::{HEADLINES, Outcome, Reproduction, Results, Row, Statistic};
 use isrlab_sim::history::Violation;
 use itertools::Itertools;
 
@@ -63,12 +63,16 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
     let runs = real.outcomes.len();
     let count = |outcome| real.outcomes.iter().filter(|it| **it == outcome).count();
     let failed = count(Outcome::Failed);
-    let undecided = count(Outcome::Incomplete);
+    let incomplete = count(Outcome::Incomplete);
     let mut text = format!("A violation occurred in {failed} of {runs} runs");
-    if undecided > 0 {
-        text += &format!("; {undecided} had no verdict");
+    if incomplete > 0 {
+        text += &format!("; {incomplete} had no verdict");
     }
-    let flapped = results.cells[0].metric("flapped").mean().unwrap_or(0.0) * runs as f64;
+    let flapped = results.cells[0]
+        .metric(Statistic::FLAPPED)
+        .mean()
+        .unwrap_or(0.0)
+        * runs as f64;
     // Flapping violates no guarantee that real runs test, but can be the reason for the runs.
     if failed == 0 && flapped > 0.0 {
         text += &format!(". Replicas left the ISR and came back in {flapped:.0} of {runs}");
@@ -90,7 +94,7 @@ fn simulated(results: &Results, violation: Violation) -> String {
 
 /// The rows that differ come first, and then the most serious ones.
 fn comparison(rows: &[Row]) -> Section {
-    let rank = |row: &Row| HEADLINES.iter().position(|it| it.metric == row.name);
+    let rank = |row: &Row| HEADLINES.iter().position(|it| it.name() == row.name);
     let mut rows = rows.iter().filter(|row| !row.is_trivial).collect_vec();
     rows.sort_by_key(|row| (row.agrees, rank(row).unwrap_or(usize::MAX)));
     let (first, more) = rows.split_at(rows.len().min(ROWS_MAX));
@@ -124,7 +128,8 @@ fn label(name: &str) -> String {
         return format!("{}, from {origin}", label(name));
     }
     let own = LABELS.iter().find(|it| it.0 == name).map(|it| it.1);
-    own.unwrap_or(wording::label(name)).replace('_', " ")
+    own.unwrap_or(name.parse().map_or(name, |it| wording::label(it)))
+        .replace('_', " ")
 }
 
 fn with_units(row: &Row, value: &str) -> String {

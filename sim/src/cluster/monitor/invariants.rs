@@ -169,7 +169,7 @@ enum Truth {
     NoPremise,
     Holds,
     Fails,
-    Undecided,
+    Unknown,
 }
 
 /// The quantities of one partition and one of its followers, from `now` on.
@@ -205,7 +205,7 @@ impl Reading<'_> {
         match (premise, self.bounds(&invariant.condition)) {
             (Bounds::TRUE, Bounds::TRUE) => Truth::Holds,
             (Bounds::TRUE, Bounds::FALSE) => Truth::Fails,
-            _ => Truth::Undecided,
+            _ => Truth::Unknown,
         }
     }
 
@@ -301,11 +301,11 @@ impl Reading<'_> {
             reading.truth(invariant)
         };
         let lasting = truth_over(span_ms, true);
-        if lasting != Truth::Undecided {
+        if lasting != Truth::Unknown {
             return (lasting, span_ms, false);
         }
         let truth = self.truth(invariant);
-        if truth == Truth::Undecided {
+        if truth == Truth::Unknown {
             // Time can still decide it. A follower with an unknown offset is never idle.
             return (truth, self.steady_span(invariant, span_ms), false);
         }
@@ -452,7 +452,7 @@ impl Check {
             reading.slot = slot;
             match self.truth(&reading, watch) {
                 Truth::NoPremise => {}
-                Truth::Undecided => self.result.was_undecided = true,
+                Truth::Unknown => self.result.was_unknown = true,
                 Truth::Holds => self.result.is_tested = true,
                 Truth::Fails => {
                     self.result.is_tested = true;

@@ -11,8 +11,8 @@ pub struct InvariantResult {
     pub text: String,
     /// Whether the premise ever held while the condition could be decided.
     pub is_tested: bool,
-    /// Whether an unknown quantity ever left the invariant undecided.
-    pub was_undecided: bool,
+    /// Whether its result ever depended on an unknown quantity.
+    pub was_unknown: bool,
     /// The start of the oldest `within` period that was open at the end.
     pub open: Option<SimTime>,
     /// Why the run could not have shown a violation, as a clause.

@@ -24,10 +24,21 @@ use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
 use crate::protocol::{ProduceError, TimeMs};
 
-/// The totals of one run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
+/// The two times at which the totals of a run are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadAt {
+    /// At `duration`, when the load stops: gauges, rates and counts of ISR changes.
+    EndOfLoad,
+    /// After the run has settled: the outcomes and waits of records.
+    Settled,
+}
+
+/// The totals of one settled run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
 /// for users.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct RunSummary {
+    /// The same totals at `duration`; `None` if the run ended there. Read it with [`RunSummary::at`].
+    pub end_of_load: Option<Box<RunSummary>>,
     /// The outcomes of records, the waits of clients and the violated properties.
     pub history: Findings,
     /// By partition; empty unless
@@ -255,6 +266,14 @@ impl TimestampStats {
 }
 
 impl RunSummary {
+    /// Returns the totals at that time.
+    pub fn at(&self, time: ReadAt) -> &RunSummary {
+        match (time, &self.end_of_load) {
+            (ReadAt::EndOfLoad, Some(totals)) => totals,
+            _ => self,
+        }
+    }
+
     pub(crate) fn add_timestamps(
         &mut self,
         topic: usize,
@@ -283,6 +302,7 @@ impl RunSummary {
             .unwrap_or_default();
         RunSummary {
             timestamps,
+            end_of_load: (self.end_of_load.as_ref()).map(|it| Box::new(it.for_topic(topic))),
             ..self.clone()
         }
     }

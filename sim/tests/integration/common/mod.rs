@@ -221,5 +221,5 @@ pub(crate) fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSum
 /// Returns the value of a metric that is a count.
 pub(crate) fn count_of(summary: &RunSummary, name: &str) -> u64 {
     let metric = isrlab_sim::cluster::Metric::find(name).unwrap();
-    (metric.value)(summary).unwrap().as_f64() as u64
+    metric.value(summary).unwrap().as_f64() as u64
 }

@@ -1,0 +1,153 @@
+//! The functions with which the rows of the table read a summary.
+
+use std::collections::BTreeSet;
+
+use super::{MetricValue, Reading};
+use crate::cluster::observer::TaskState;
+use crate::cluster::summary::{
+    Backlog, Forecast, LagCounts, LimitKind, Outlook, ReaderSummary, RunSummary,
+};
+use crate::engine::SimTime;
+use crate::history::{LatencyQuantiles, Recovery};
+use crate::protocol::TimeMs;
+
+pub(super) fn count(value: u64) -> Option<Reading> {
+    Some(Reading::Exact(MetricValue::Count(
+        i64::try_from(value).unwrap_or(i64::MAX),
+    )))
+}
+
+pub(super) fn nanos(value: u64) -> Option<Reading> {
+    Some(Reading::Exact(MetricValue::Nanos(value)))
+}
+
+pub(super) fn millis(value: TimeMs) -> Option<Reading> {
+    Some(Reading::Exact(MetricValue::Millis(value.as_millis())))
+}
+
+pub(super) fn has_failed(outlook: Outlook) -> bool {
+    matches!(outlook, Outlook::Down(TaskState::Failed(_)))
+}
+
+pub(super) fn partitions<'a>(
+    all: impl Iterator<Item = &'a ReaderSummary>,
+) -> impl Iterator<Item = &'a Backlog> {
+    all.flat_map(|it| &it.partitions).map(|it| &it.backlog)
+}
+
+/// Counts the tasks of a mirror that have a partition with such an outlook.
+pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(Outlook) -> bool) -> u64 {
+    let counted = mirror
+        .partitions
+        .iter()
+        .filter(|it| is_counted(it.backlog.outlook()));
+    BTreeSet::from_iter(counted.map(|it| it.task)).len() as u64
+}
+
+pub(super) fn tasks_behind(mirror: &ReaderSummary) -> u64 {
+    // A slow growth shows in the total first.
+    tasks(mirror, Outlook::is_behind).max(mirror.outlook().is_behind().into())
+}
+
+pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<Reading> {
+    // The sum of no floats is −0.
+    Some(Reading::Exact(MetricValue::PerSecond(
+        rates.sum::<f64>() + 0.0,
+    )))
+}
+
+pub(super) fn gone<'a>(mut readers: impl Iterator<Item = &'a ReaderSummary>) -> Option<Reading> {
+    nanos(readers.try_fold(0, |latest, reader| {
+        Some(reader.outlook().gone_at()?.as_nanos().max(latest))
+    })?)
+}
+
+pub(super) fn signed(value: i64) -> Option<Reading> {
+    Some(Reading::Exact(MetricValue::Count(value)))
+}
+
+/// The longest time for which one bottleneck of these kinds was the limit.
+pub(super) fn longest(summary: &RunSummary, is_counted: fn(LimitKind) -> bool) -> Option<Reading> {
+    let bottlenecks = summary.bottlenecks();
+    let first = bottlenecks.iter().find(|it| is_counted(it.kind));
+    nanos(first.map_or(0, |it| it.time.as_nanos()))
+}
+
+pub(super) fn estimate(summary: &RunSummary) -> Option<Reading> {
+    let health = &summary.history.health;
+    match summary.catch_up.forecast {
+        Forecast::Needs(more) => {
+            let so_far = summary.duration_ns - health.first_out_of_sync?.as_nanos();
+            nanos(so_far.saturating_add(more.as_nanos()))
+        }
+        _ => time_to_sync(summary),
+    }
+}
+
+pub(super) fn peak_percent(summary: &RunSummary) -> Option<Reading> {
+    let peaks = summary.resources.iter().map(|usage| usage.peak);
+    count((peaks.fold(0.0, f64::max) * 100.0).round() as u64)
+}
+
+/// Divides `value` by the length of the run; `None` if that is 0.
+pub(super) fn per_second(value: u64, summary: &RunSummary) -> Option<Reading> {
+    let rate = value as f64 / (summary.duration_ns as f64 / 1e9);
+    (summary.duration_ns > 0).then_some(Reading::Exact(MetricValue::PerSecond(rate)))
+}
+
+pub(super) fn last_lag(counts: LagCounts) -> Option<Reading> {
+    signed(counts.last.filter(|_| !counts.is_partial)?)
+}
+
+pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<Reading> {
+    signed(backlogs.map(|it| it.records_max).max().unwrap_or(0))
+}
+
+pub(super) fn end(summary: &RunSummary) -> SimTime {
+    SimTime::from_nanos(summary.duration_ns)
+}
+
+/// The time from `since` until an event that did not happen.
+pub(super) fn never(summary: &RunSummary, since: SimTime) -> Option<Reading> {
+    let waited_ns = summary.duration_ns.saturating_sub(since.as_nanos());
+    Some(Reading::Never { waited_ns })
+}
+
+pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
+    let health = &summary.history.health;
+    match health.time_to_sync {
+        Some(time) => nanos(time.as_nanos()),
+        None => never(summary, health.first_out_of_sync.unwrap_or(end(summary))),
+    }
+}
+
+pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
+    let history = &summary.history;
+    match history.recovery_time {
+        Some(time) => nanos(time.as_nanos()),
+        None if history.recovery == Recovery::FaultActive => never(summary, end(summary)),
+        None => never(summary, history.quiet_since?),
+    }
+}
+
+pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
+    let all = || summary.operations.iter();
+    let unfinished = all().filter(|it| it.finished.is_none());
+    match unfinished.map(|it| it.started).min() {
+        Some(started) => never(summary, started),
+        None => nanos(all().filter_map(|it| it.duration()).max()?.as_nanos()),
+    }
+}
+
+/// A quantile of the produce latency. Against a limit, an unacknowledged record waits forever.
+pub(super) fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<Reading> {
+    let history = &summary.history;
+    let measured_ns = (history.latency.count > 0).then(|| of(&history.latency));
+    match history.latency_at_worst.as_ref().map(of) {
+        Some(worst) if Some(worst) > measured_ns => Some(Reading::Unacknowledged {
+            measured_ns,
+            counted_ns: (worst < u64::MAX).then_some(worst),
+        }),
+        _ => nanos(measured_ns?),
+    }
+}
