@@ -353,9 +353,8 @@ fn results_differ(details: &Details) -> bool {
         let outages = &run.summary.history.outages;
         outages.wait_max.max(outages.threshold).as_nanos()
     };
-    let symptoms = |RunDetails {
-                        record, summary, ..
-                    }: &RunDetails| {
+    let symptoms = |run: &RunDetails| {
+        let (record, summary) = (&run.record, run.end_of_load());
         let violations = record.checks.iter().flat_map(|it| &it.violation).count();
         let has_isr_changes = summary.isr_shrinks + summary.isr_expands > 0;
         let unhealthy = summary.history.health.unhealthy;

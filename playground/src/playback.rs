@@ -157,12 +157,17 @@ impl Playback {
         });
         let link_faults =
             faults.filter_map(|(fault, windows)| LinkState::of_fault(spec, fault, windows));
-        let traffic = summary.history.overview.iter().map(|(_, totals)| Traffic {
-            acknowledged: totals.acknowledged,
-            errors: totals.errors,
-            wait_max: ms(totals.wait_max.as_nanos()),
-            consumed: totals.read,
-        });
+        let traffic = run
+            .end_of_load()
+            .history
+            .overview
+            .iter()
+            .map(|(_, totals)| Traffic {
+                acknowledged: totals.acknowledged,
+                errors: totals.errors,
+                wait_max: ms(totals.wait_max.as_nanos()),
+                consumed: totals.read,
+            });
         let losses = summary.history.losses.iter();
         Playback {
             profile: spec.profile.name().to_owned(),
@@ -175,7 +180,7 @@ impl Playback {
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.reader_names().cloned().collect(),
-            interval: ms(summary.history.overview.interval.as_nanos()),
+            interval: ms(run.end_of_load().history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             link_states: link_faults.chain(saturations).collect(),
             controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),

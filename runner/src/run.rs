@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    ClusterSpec, METRICS, MetricId, MetricValue, NoObserver, Observer, RunEnd, RunOptions,
+    ClusterSpec, METRICS, MetricId, MetricValue, NoObserver, Observer, ReadAt, RunEnd, RunOptions,
     RunSummary, Tee,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -35,7 +35,7 @@ impl Run {
         let record = RunRecord {
             cell: cell.number,
             seed,
-            duration_ns: summary.duration_ns,
+            duration_ns: summary.at(ReadAt::EndOfLoad).duration_ns,
             metrics: METRICS
                 .iter()
                 .map(|metric| metric.value(&summary).map(ExactValue::from))
@@ -55,7 +55,7 @@ pub struct RunRecord {
     pub cell: usize,
     /// The seed of the simulation.
     pub seed: u64,
-    /// The virtual length of the run.
+    /// The virtual length of the run, without settling.
     pub duration_ns: u64,
     /// In the order of [`METRICS`].
     pub(crate) metrics: Vec<Option<ExactValue>>,

@@ -30,7 +30,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         details,
         ("lag", "reported and true lag"),
         names.collect(),
-        first.summary.lag.readers.len(),
+        first.end_of_load().lag.readers.len(),
         |run, index| {
             let lag = run.log.series.lags.get(index)?;
             Some(replay::panel(
@@ -44,7 +44,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
 }
 
 fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
-    let reader = run.summary.lag.readers.get(&lag.actor)?;
+    let reader = run.end_of_load().lag.readers.get(&lag.actor)?;
     // Each rule may keep other points.
     let points = lag.rules.values().flat_map(|it| it.iter());
     let end = ms(points.clone().map(|it| it.at_ns).max()?);
@@ -61,7 +61,7 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
             .map(|&it| it as f64),
     );
     // Rows with the same title share an axis, and another reader's backlog can be far larger.
-    let of = match run.summary.lag.readers.len() {
+    let of = match run.end_of_load().lag.readers.len() {
         1 => String::new(),
         _ => format!(" of {}", lag.actor),
     };

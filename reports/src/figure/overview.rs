@@ -32,7 +32,12 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     for title in [THROUGHPUT, LATENCY, PARTITIONS] {
         figure.omit_if_zero(title);
     }
-    let interval = ms(details.runs[0].summary.history.overview.interval.as_nanos());
+    let interval = ms(details.runs[0]
+        .end_of_load()
+        .history
+        .overview
+        .interval
+        .as_nanos());
     figure
         .caption
         .push(format!("Intervals of {}.", duration(interval)));
@@ -46,18 +51,22 @@ fn line(
     value: fn(&Interval) -> Option<f64>,
 ) -> Series {
     let values = run
-        .summary
+        .end_of_load()
         .history
         .overview
         .iter()
         .map(|(time, it)| (ms(time.start), value(&it)));
-    Series::line(name, style, steps(values, ms(run.summary.duration_ns)))
+    Series::line(
+        name,
+        style,
+        steps(values, ms(run.end_of_load().duration_ns)),
+    )
 }
 
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
 fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let is_sparse = runs.iter().any(|(run, _)| {
-        let intervals = run.summary.history.overview.iter();
+        let intervals = run.end_of_load().history.overview.iter();
         intervals.map(|it| it.1.offered == 0).dedup().count() > SWITCHES_MAX
     });
     let (merged, note) = if is_sparse {
@@ -66,14 +75,14 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         (1, "")
     };
     let rates = |run: &RunDetails, records: fn(&Interval) -> u64| {
-        let intervals = run.summary.history.overview.iter().collect_vec();
+        let intervals = run.end_of_load().history.overview.iter().collect_vec();
         let rates = intervals.chunks(merged).map(|chunk| {
             let from = chunk[0].0.start;
             let to = chunk[chunk.len() - 1].0.end;
             let records: u64 = chunk.iter().map(|it| records(&it.1)).sum();
             (ms(from), Some(records as f64 / (ms(to - from) / 1e3)))
         });
-        steps(rates, ms(run.summary.duration_ns)).collect_vec()
+        steps(rates, ms(run.end_of_load().duration_ns)).collect_vec()
     };
     let offered = runs
         .first()
@@ -83,7 +92,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let mut series = offered.series;
     for ((run, name), style) in runs.iter().zip([0, 6, 2, 3, 1, 5, 7].into_iter().cycle()) {
         let lost = run
-            .summary
+            .end_of_load()
             .history
             .overview
             .iter()
@@ -184,7 +193,11 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
             .into_iter()
             .chain(series.points.iter().map(|it| ms(it.0)));
         let shares = starts.zip(series.points.iter().map(|it| Some(it.1)));
-        let line = Series::line(name, style, steps(shares, ms(run.summary.duration_ns)));
+        let line = Series::line(
+            name,
+            style,
+            steps(shares, ms(run.end_of_load().duration_ns)),
+        );
         if style == BEHIND { line.wide() } else { line }
     });
     Some(Row {
@@ -210,7 +223,7 @@ pub fn slider(details: &Details) -> Figure {
         runs.push((run, format!("acknowledged/s, {}", run.spec.profile.name())));
         series.extend(STATES.iter().enumerate().map(|(index, (name, colour))| {
             let states = run
-                .summary
+                .end_of_load()
                 .history
                 .overview
                 .iter()
@@ -220,7 +233,7 @@ pub fn slider(details: &Details) -> Figure {
                 colour,
                 lane,
                 0.8,
-                spans_where(states, ms(run.summary.duration_ns)),
+                spans_where(states, ms(run.end_of_load().duration_ns)),
             )
         }));
     }

@@ -35,7 +35,7 @@ pub(crate) fn panel(
         (
             name,
             times
-                .filter(|&at| at <= run.summary.duration_ns)
+                .filter(|&at| at <= run.end_of_load().duration_ns)
                 .map(|at| (at, at))
                 .collect(),
         )

@@ -1,7 +1,7 @@
 //! Finished runs with their logs.
 
 use isrlab_runner::{Cell, Run, RunRecord};
-use isrlab_sim::cluster::{ClusterSpec, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, ReadAt, RunSummary};
 use isrlab_sim::engine::SimTime;
 
 use super::incidents::Incident;
@@ -18,7 +18,7 @@ pub struct RunDetails {
     pub spec: ClusterSpec,
     /// The changes and the samples.
     pub log: RunLog,
-    /// In the order of [`RunLog::layout`].
+    /// In the order of [`RunLog::layout`]. They end with the load, as do `faults`.
     pub partitions: Vec<PartitionHistory>,
     pub(crate) incidents: Vec<Incident>,
     /// By fault: the start and end of each occurrence, in nanoseconds.
@@ -28,17 +28,21 @@ pub struct RunDetails {
 impl RunDetails {
     /// Derives the histories and incidents. `log` must have observed this run of `cell`.
     pub fn new(cell: &Cell, Run { record, summary }: Run, log: RunLog) -> Self {
-        let partitions = log.partitions(&summary);
-        let faults = log.fault_periods(cell.spec.faults.len(), summary.duration_ns);
+        let totals = summary.at(ReadAt::EndOfLoad);
         RunDetails {
-            incidents: log.incidents_from(&cell.spec, &summary, &partitions, &faults),
-            partitions,
-            faults,
+            incidents: log.incidents(&cell.spec, &summary),
+            partitions: log.partitions(totals),
+            faults: log.fault_periods(cell.spec.faults.len(), totals.duration_ns),
             spec: cell.spec.clone(),
             record,
             summary,
             log,
         }
+    }
+
+    /// Returns the totals at `duration`, where figures end. Gauges, rates and counts of ISR changes come from them.
+    pub fn end_of_load(&self) -> &RunSummary {
+        self.summary.at(ReadAt::EndOfLoad)
     }
 }
 

@@ -187,17 +187,8 @@ impl RunLog {
 
     /// Combines the log of a finished run with the history checker's findings.
     pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
-        let faults = self.fault_periods(spec.faults.len(), summary.duration_ns);
-        self.incidents_from(spec, summary, &self.partitions(summary), &faults)
-    }
-
-    pub(super) fn incidents_from(
-        &self,
-        spec: &ClusterSpec,
-        summary: &RunSummary,
-        partitions: &[PartitionHistory],
-        faults: &[Vec<(u64, u64)>],
-    ) -> Vec<Incident> {
+        let faults = &self.fault_periods(spec.faults.len(), summary.duration_ns);
+        let partitions = &self.partitions(summary);
         let names = &self.layout.partitions;
         let by_partition = izip!(self.impacts(summary), partitions, names)
             .map(|(impacts, history, name)| episodes_of(&name.to_string(), history, impacts))

@@ -125,8 +125,9 @@ fn simplify<T: Copy + PartialEq>(steps: &mut Vec<(u64, T)>) {
 }
 
 impl RunLog {
-    /// Returns the history of each partition in a finished run.
+    /// Returns the history of each partition, up to the end of `summary`.
     pub(crate) fn partitions(&self, summary: &RunSummary) -> Vec<PartitionHistory> {
+        let end_ns = summary.duration_ns;
         let names = &self.layout.partitions;
         let mut all = Vec::from_iter(names.iter().map(|name| PartitionHistory {
             leaders: vec![(0, name.brokers.first().copied())],
@@ -135,11 +136,21 @@ impl RunLog {
             ..PartitionHistory::default()
         }));
         // No change reports the first ISR, or the start of a reassignment.
-        for &(at, partition, slot, is_in) in &self.memberships {
+        for &(at, partition, slot, is_in) in self
+            .memberships
+            .iter()
+            .filter(|it| it.0.as_nanos() <= end_ns)
+        {
             all[partition].isr[slot].push((at.as_nanos(), is_in));
         }
         for (at, change) in &self.changes {
             let at = at.as_nanos();
+            // An obstacle is reported when it ends.
+            if at > end_ns
+                && !matches!(change, Change::Unavailable(it) if it.from.as_nanos() < end_ns)
+            {
+                continue;
+            }
             match change {
                 Change::Isr(change) => {
                     let history = &mut all[change.partition];
@@ -195,7 +206,7 @@ impl RunLog {
             history.label(outages);
         }
         for history in &mut all {
-            history.update_acting(summary.duration_ns, |_| false);
+            history.update_acting(end_ns, |_| false);
             simplify(&mut history.leaders);
             history.elections = history.leaders.len() as u64 - 1;
             history.isr.iter_mut().for_each(simplify);
@@ -206,7 +217,7 @@ impl RunLog {
     /// Returns the start and end of each occurrence, for each of `faults` faults.
     pub(crate) fn fault_periods(&self, faults: usize, end_ns: u64) -> Vec<Vec<(u64, u64)>> {
         let mut periods = vec![Vec::new(); faults];
-        for (at, change) in &self.changes {
+        for (at, change) in self.changes.iter().filter(|it| it.0.as_nanos() <= end_ns) {
             if let Change::FaultStarted { fault, .. } = *change {
                 periods[fault].push((at.as_nanos(), end_ns));
             } else if let Change::FaultEnded { fault } = *change

@@ -16,7 +16,7 @@ pub(crate) struct SummaryRow {
     /// The outcome of this run's checks, as in `checks.csv`.
     #[schemars(with = "String")]
     outcome: Outcome,
-    /// Virtual length of the run.
+    /// Virtual length of the run, without settling.
     #[serde(skip_serializing_if = "Option::is_none")]
     duration_ms: Option<Millis>,
     #[schemars(skip)]

@@ -1,7 +1,7 @@
 //! Passes that remove records, partitions and brokers.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, ListedBroker, Node, Rate, ScenarioFile};
-use isrlab_sim::cluster::NoObserver;
+use isrlab_sim::cluster::{NoObserver, ReadAt};
 
 use super::{Margin, Search};
 use crate::layout::Layout;
@@ -40,7 +40,8 @@ pub(crate) fn reduce_load(search: &mut Search<'_>) {
 /// Returns the mean number of records per second of all producers.
 fn total_rate(search: &Search<'_>) -> f64 {
     search.observe(&mut NoObserver).map_or(0.0, |summary| {
-        summary.history.records.offered as f64 * 1e9 / summary.duration_ns as f64
+        summary.history.records.offered as f64 * 1e9
+            / summary.at(ReadAt::EndOfLoad).duration_ns as f64
     })
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
         },
     );
     blocks.extend(details.notes(|run| {
-        let has_limits = run.spec.has_limits() || !run.summary.bottlenecks().is_empty();
+        let has_limits = run.spec.has_limits() || !run.end_of_load().bottlenecks().is_empty();
         let of_limits = [overload(run), catch_up(run), bystanders(run)]
             .into_iter()
             .flatten()
@@ -68,7 +68,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
 fn bottlenecks(run: &RunDetails) -> impl Iterator<Item = Bottleneck> {
     // A larger buffer does not help a follower that cannot fetch a record.
     let is_blocked = blocked_followers(run).is_some();
-    let all = run.summary.bottlenecks().into_iter();
+    let all = run.end_of_load().bottlenecks().into_iter();
     all.filter(move |it| !is_blocked || !it.setting.iter().any(|it| it.contains(FOLLOWER_BUFFER)))
 }
 
@@ -126,7 +126,7 @@ fn overload(RunDetails { record, .. }: &RunDetails) -> Option<String> {
 }
 
 fn catch_up(run: &RunDetails) -> Option<String> {
-    let catch_up = &run.summary.catch_up;
+    let catch_up = &run.end_of_load().catch_up;
     let rate = bytes(catch_up.growth_bytes_per_s.unsigned_abs() as f64);
     let forecast = match catch_up.forecast {
         Forecast::Done => return None,
@@ -148,7 +148,7 @@ fn catch_up(run: &RunDetails) -> Option<String> {
 fn bystanders(run: &RunDetails) -> Option<String> {
     let topic = |partition: usize| &run.log.layout.partitions[partition].topic;
     let recovering = BTreeSet::from_iter(
-        run.summary
+        run.end_of_load()
             .catch_up
             .was_out_of_sync
             .iter()

@@ -59,7 +59,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
         clauses.extend(run.summary.too_large.iter().map(|(setting, &count)| {
             format!("{} exceeded {setting}", human::counted(count, "attempt"))
         }));
-        let unhealthy = Some(run.summary.history.health.unhealthy)
+        let unhealthy = Some(run.end_of_load().history.health.unhealthy)
             .filter(|&count| count > 0 && !run.incidents.is_empty());
         clauses.extend(unhealthy.map(|count| {
             format!(

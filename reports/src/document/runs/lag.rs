@@ -113,7 +113,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         "reported lag",
     ];
     let mut blocks = details.table(titles, |run| {
-        let rows = run.summary.lag.readers.iter().flat_map(|reader| {
+        let rows = run.end_of_load().lag.readers.iter().flat_map(|reader| {
             let (all, total) = (&reader.1.partitions, reader.1.outlook());
             let single = all.iter().filter(|_| all.len() > 1).map(Some);
             single
@@ -123,7 +123,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         rows.sorted_by_key(|it| it.0).map(|it| it.1).collect()
     });
     blocks.extend(details.notes(|run| {
-        let mut readers = run.summary.lag.readers.values();
+        let mut readers = run.end_of_load().lag.readers.values();
         let rules = readers.clone().map(|it| it.rules[0].0).unique().join(" or ");
         let mut notes = Vec::from_iter((!rules.is_empty()).then(|| format!("the reported lag follows the rule {rules}")));
         if readers.clone().any(|it| it.is_mirror()) {
@@ -135,7 +135,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         notes
     }));
     blocks.extend(details.notes(|run| {
-        let unread = &run.summary.lag.unread;
+        let unread = &run.end_of_load().lag.unread;
         let names = &run.log.layout.partitions;
         let names = Vec::from_iter(unread.keys().map(|&it| names[it].to_string()));
         Vec::from_iter((!names.is_empty()).then(|| {
@@ -158,10 +158,15 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
 
 /// Returns each rule with its counts over all readers.
 fn rules(run: &RunDetails) -> impl Iterator<Item = (&'static str, LagCounts)> {
-    let all = run.summary.lag.readers.values().flat_map(|it| &it.rules);
+    let all = run
+        .end_of_load()
+        .lag
+        .readers
+        .values()
+        .flat_map(|it| &it.rules);
     let names = all.map(|it| it.0).unique();
     let names = names.sorted_by_key(|&name| name != LagRule::Flushed.name());
-    names.map(|name| (name, run.summary.lag.rule(name)))
+    names.map(|name| (name, run.end_of_load().lag.rule(name)))
 }
 
 /// Says which reported lags rose while nothing was produced, and which never did.

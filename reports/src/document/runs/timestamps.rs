@@ -89,7 +89,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
 
 /// Names the brokers with wrong clocks, because the table shows their skew in the rows of producers.
 fn describe_clocks(run: &RunDetails) -> Vec<String> {
-    let end = SimTime::from_nanos(run.summary.duration_ns);
+    let end = SimTime::from_nanos(run.end_of_load().duration_ns);
     let true_ms = ClockSpec::default().read_ms(end);
     let clocks = run.spec.brokers.iter().filter_map(|broker| {
         let ahead = broker
