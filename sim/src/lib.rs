@@ -15,6 +15,7 @@ pub mod cluster;
 mod confirm;
 pub mod engine;
 pub mod history;
+pub mod interval;
 pub mod invariant;
 mod simulation;
 

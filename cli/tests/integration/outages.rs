@@ -123,3 +123,52 @@ fn a_reason_names_the_timeout_that_ended_the_wait() {
         "{out}"
     );
 }
+
+#[test]
+fn limits_are_not_tested_without_valid_records() {
+    let rejected = "--set producer.p.max.request.size=3MB --set producer.p.acks=0";
+    for options in ["", rejected] {
+        let results = results(&text("nothing-written"), options, 3);
+        for name in [
+            "i1",
+            "no outage exceeds 12 s",
+            "no record waits for over 12 s",
+        ] {
+            assert_eq!(total(&results, name)["status"], "not-tested", "{name}");
+        }
+    }
+}
+
+#[test]
+fn limits_below_a_period_that_the_load_missed_are_not_tested() {
+    for (limit, code, status) in [("10s", 3, "not-tested"), ("90s", 0, "held")] {
+        let scenario = text("missed-by-load").replace("<= 10s", &format!("<= {limit}"))
+            + &format!(
+                "invariant = [{{ name = 'i', condition = 'writable', within = '{limit}' }}]"
+            );
+        let results = results(&scenario, "", code);
+        assert!(seconds(&results, "leaderless_ms_max") >= 80.0);
+        for name in ["i", "outages are short"] {
+            assert_eq!(total(&results, name)["status"], status, "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_load_that_ends_during_a_series_of_failures_does_not_pass() {
+    replay(&text("short-delivery"), "--duration 12s").code(3);
+    // Each record fails immediately, while the producer's other partition on that broker works.
+    let scenario = "title = 't'\nduration = '30s'\nbrokers = 3\nsettings = { min.insync.replicas = 2 }\n\
+        topic = [{ name = 't', assignment = [[1, 2], [1, 3]] }]\n\
+        producer = [{ name = 'p', rate = '1/s', retries = 0, enable.idempotence = false }]\n\
+        fault = [{ name = 'f', kind = 'shutdown', broker = 3, at = '10.5s' }]";
+    replay(scenario, "--profile kafka-3.3")
+        .code(3)
+        .out_has("t-1");
+}
+
+#[test]
+fn an_outage_has_ended_if_the_producer_reaches_the_new_leader() {
+    let scenario = text("sticky").replace(", restart.after = \"20s\"", "");
+    replay(&scenario, "--seeds 10 --duration 100s").code(0);
+}

@@ -459,7 +459,7 @@ mod tests {
             ("isr_shrinks >= 1 && isr_shrinks <= 2", [1, 1]),
             ("isr_shrinks > 0 && isr_flaps < 2", [1, 1]),
             ("isr_shrinks > 0 && records_acked > 500", [1, 1]),
-            ("unavailable_ms_max < 1s", [0, 3]),
+            ("leaderless_ms_max < 1s", [0, 3]),
         ] {
             let table = format!("[[expect]]\nthat = 'it'\nholds = '{holds}'");
             assert_eq!(

@@ -5,10 +5,11 @@
 
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::metric::{self, Metric, MetricId, MetricValue, Reading};
+use isrlab_sim::history::Outages;
+use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use itertools::Itertools;
 
-use super::interval::{INFINITY, Interval, scaled};
 use super::{Condition, Status, failure, never_happened};
 
 /// A name in `given`, or in `holds` without `at`.
@@ -84,13 +85,27 @@ impl Condition<RunQuantity> {
             failure(&values, self.failed_clause(fails))
         } else if self.is_certain(summary) {
             (Status::Held, values)
-        } else if truth(&self.expression, summary, range) == Interval::TRUE
-            && let Some(premise) = metrics.iter().find_map(|it| it.unmet_premise(summary))
-        {
-            never_happened(premise)
+        } else if truth(&self.expression, summary, range) == Interval::TRUE {
+            match metrics.iter().find_map(|it| it.unmet_premise(summary)) {
+                Some(premise) => never_happened(premise),
+                None => (
+                    Status::NotTested,
+                    format!("{values}, but {}", Outages::MISSED),
+                ),
+            }
         } else {
             (Status::NotTested, values)
         }
+    }
+}
+
+/// Converts a value to a whole number: times to nanoseconds, and rates to millionths.
+fn scaled(value: MetricValue) -> i128 {
+    match value {
+        MetricValue::Count(count) => count.into(),
+        MetricValue::Nanos(nanos) => nanos.into(),
+        MetricValue::Millis(millis) => i128::from(millis) * 1_000_000,
+        MetricValue::PerSecond(rate) => (rate * 1e6).round() as i128,
     }
 }
 
@@ -113,7 +128,9 @@ fn truth(
 fn range(metric: &Metric, summary: &RunSummary) -> Interval {
     match metric.reading(summary) {
         None => Interval::UNKNOWN,
-        Some(Reading::Exact(value)) => Interval::exactly(scaled(value)),
+        Some(Reading::Exact(value) | Reading::Observed { value, .. }) => {
+            Interval::exactly(scaled(value))
+        }
         Some(Reading::Never { waited_ns }) => Interval(i128::from(waited_ns) + 1, INFINITY),
         Some(Reading::Unacknowledged {
             measured_ns,
@@ -134,9 +151,12 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
 
 /// A metric whose premise did not hold proves nothing.
 fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
-    match metric.unmet_premise(summary) {
-        Some(_) => Interval::UNKNOWN,
-        None => range(metric, summary),
+    match (metric.unmet_premise(summary), metric.reading(summary)) {
+        (Some(_), _) => Interval::UNKNOWN,
+        (_, Some(Reading::Observed { value, with_missed })) => {
+            Interval(scaled(value), scaled(with_missed))
+        }
+        _ => range(metric, summary),
     }
 }
 
@@ -179,7 +199,9 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
     let time = |nanos| with_unit(MetricValue::Nanos(nanos));
     match metric.reading(summary) {
         None => format!("{name} has no value"),
-        Some(Reading::Exact(value)) => format!("{name} = {}", with_unit(value)),
+        Some(Reading::Exact(value) | Reading::Observed { value, .. }) => {
+            format!("{name} = {}", with_unit(value))
+        }
         Some(Reading::Never { waited_ns }) => {
             format!("{name} > {} (the run ended first)", time(waited_ns))
         }

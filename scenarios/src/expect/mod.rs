@@ -1,7 +1,6 @@
 //! Expectations: the checks of `[[expect]]` tables, and their verdicts.
 
 mod events;
-mod interval;
 mod metrics;
 mod observer;
 mod sample;

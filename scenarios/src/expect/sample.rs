@@ -4,11 +4,11 @@ use std::fmt;
 
 use isrlab_sim::cluster::{Event, LagParts, LagSample, Sample};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::interval::Interval;
 use isrlab_sim::protocol::expression::{Quantity, Unit};
 use itertools::Itertools;
 
 use self::SampleQuantity::*;
-use super::interval::Interval;
 use super::{Condition, Status, failure};
 
 isrlab_sim::protocol::quantities! {

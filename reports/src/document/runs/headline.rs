@@ -34,12 +34,13 @@ const FACTS: [(MetricId, MetricId, &str); 6] = [
 ];
 
 /// A headline with the first harm leaves out the second harm or fact, which usually has the same reason.
-const IMPLIED: [(MetricId, MetricId); 11] = [
+const IMPLIED: [(MetricId, MetricId); 12] = [
     (MirrorBacklogLast, MirrorBacklogMax),
     (ShareBacklogLast, ShareBacklogMax),
     (MirrorRecordsSkipped, RecordsMissed),
     (MirrorBacklogLast, RecordsPending),
     (ProduceWaitMsMax, UnavailableMsMax),
+    (UnavailableMsMax, LeaderlessMsMax),
     (UnavailableMsMax, UnderMinIsrClockMs),
     (ProduceWaitMsMax, ConsumerGapMsMax),
     (TimestampRecordsRejected, RecordsFailed),

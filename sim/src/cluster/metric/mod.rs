@@ -123,6 +123,10 @@ impl Premise {
         sentence: "a producer had a request to send",
         holds: |summary| summary.requests > 0,
     };
+    const WAITED: Premise = Premise {
+        sentence: "a producer offered a valid record, and its wait was observed",
+        holds: |summary| summary.history.outages.is_measured,
+    };
     const ACKNOWLEDGED: Premise = Premise {
         sentence: "a produce request succeeded",
         holds: |summary| summary.requests_acked > 0,
@@ -182,6 +186,13 @@ impl Premise {
 pub enum Reading {
     /// Tables and expectations use the same value.
     Exact(MetricValue),
+    /// A result of the records' waits. A limit between the two values is not tested.
+    Observed {
+        /// The value in tables.
+        value: MetricValue,
+        /// The value if the load had missed no [impaired](crate::history::Outages::impaired) period.
+        with_missed: MetricValue,
+    },
     /// The time until an event that never happened. It exceeds every upper limit, and tables have no value.
     Never {
         /// How long the run waited for the event.
@@ -298,7 +309,7 @@ impl Metric {
     /// Returns the value for tables; `None` if undefined, such as the time of an event that never happened.
     pub fn value(&self, summary: &RunSummary) -> Option<MetricValue> {
         match self.reading(summary)? {
-            Reading::Exact(value) => Some(value),
+            Reading::Exact(value) | Reading::Observed { value, .. } => Some(value),
             Reading::Never { .. } => None,
             Reading::Unacknowledged { measured_ns, .. } => measured_ns.map(MetricValue::Nanos),
         }

@@ -7,8 +7,8 @@ use crate::cluster::observer::TaskState;
 use crate::cluster::summary::{
     Backlog, Forecast, LagCounts, LimitKind, Outlook, ReaderSummary, RunSummary,
 };
-use crate::engine::SimTime;
-use crate::history::{LatencyQuantiles, Recovery};
+use crate::engine::{SimDuration, SimTime};
+use crate::history::{LatencyQuantiles, Recovery, Timelines};
 use crate::protocol::TimeMs;
 
 pub(super) fn count(value: u64) -> Option<Reading> {
@@ -23,6 +23,35 @@ pub(super) fn nanos(value: u64) -> Option<Reading> {
 
 pub(super) fn millis(value: TimeMs) -> Option<Reading> {
     Some(Reading::Exact(MetricValue::Millis(value.as_millis())))
+}
+
+fn observed(value: SimDuration, with_missed: SimDuration) -> Option<Reading> {
+    let [value, with_missed] =
+        [value, value.max(with_missed)].map(|it| MetricValue::Nanos(it.as_nanos()));
+    Some(Reading::Observed { value, with_missed })
+}
+
+pub(super) fn outages(
+    summary: &RunSummary,
+    measure: fn(&Timelines) -> SimDuration,
+) -> Option<Reading> {
+    let outages = &summary.history.outages;
+    observed(measure(&outages.observed), measure(&outages.with_missed()))
+}
+
+pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
+    let outages = &summary.history.outages;
+    observed(outages.wait_max, outages.impaired.longest())
+}
+
+/// At least one record would have been late in an impaired period.
+pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
+    let late = summary.history.records.delayed as i64;
+    let was_impaired = !summary.history.outages.impaired.longest().is_zero();
+    Some(Reading::Observed {
+        value: MetricValue::Count(late),
+        with_missed: MetricValue::Count(late.max(was_impaired.into())),
+    })
 }
 
 pub(super) fn has_failed(outlook: Outlook) -> bool {

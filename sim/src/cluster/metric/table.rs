@@ -5,6 +5,7 @@ use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
 use crate::cluster::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
 use crate::cluster::summary::{Forecast, ReadAt, ReaderSummary, SHARE_RULE};
 use crate::engine::SimTime;
+use crate::history::Timelines;
 use crate::protocol::ProduceError;
 use crate::protocol::mirror::LagRule;
 
@@ -86,12 +87,15 @@ metrics! {
     AtMinIsrMs, "at_min_isr_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, ISR_CHECKED,
         |s| nanos(s.history.health.at_min_isr.sum_ns),
         "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`).";
-    UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, RAN,
-        |s| nanos(s.history.outages.observed.total().as_nanos()),
-        "Total time in which partitions could not be written with acks=all. A leader that takes over a second for a request counts; a merely slow follower does not.";
-    UnavailableMsMax, "unavailable_ms_max", Some("longest outage"), Milliseconds, Max, Settled, Brokers, Unobserved, RAN,
-        |s| nanos(s.history.outages.observed.longest().as_nanos()),
-        "Longest time in which one partition could not be written with acks=all.";
+    UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
+        |s| outages(s, Timelines::total),
+        "Total time of outages, summed over partitions. A partition has an outage while one of its late records waits.";
+    UnavailableMsMax, "unavailable_ms_max", Some("longest outage"), Milliseconds, Max, Settled, Brokers, Harm, WAITED,
+        |s| outages(s, Timelines::longest),
+        "Longest outage of one partition.";
+    LeaderlessMsMax, "leaderless_ms_max", Some("without a leader"), Milliseconds, Max, EndOfLoad, Controller, Unobserved, RAN,
+        |s| nanos(s.history.leaderless_max.as_nanos()),
+        "Longest time in which one partition had no running leader: none was elected, or it was stopped, paused or not leading yet.";
     LeaderChanges, "leader_changes", Some("leader changes"), Count, Mean, EndOfLoad, Controller, Harm, RAN,
         |s| count(s.leader_changes),
         "Times the controller gave a partition another leader, or none.";
@@ -170,15 +174,15 @@ metrics! {
     RecordsPending, "records_pending", Some("without outcome"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |s| count(s.history.records.pending),
         "Records that never got an outcome.";
-    RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| count(s.history.records.delayed),
-        "Records that waited for more than a second beyond `linger.ms`, whatever their outcome.";
-    ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Brokers, Harm, REQUESTED,
-        |s| nanos(s.history.outages.wait_max.as_nanos()),
-        "Longest wait of a record: from `send` until it was acknowledged or failed, or until the run ended.";
-    ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, REQUESTED,
-        |s| nanos(s.history.outages.observed.cluster.total().as_nanos()),
-        "Elapsed time in which any delayed record was waiting.";
+    RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Brokers, Harm, WAITED,
+        late_records,
+        "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.";
+    ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Brokers, Harm, WAITED,
+        longest_wait,
+        "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.";
+    ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
+        |s| outages(s, |it| it.cluster.total()),
+        "Elapsed time in which any partition had an outage.";
     RecordsDuplicated, "records_duplicated", Some("written twice"), Count, Mean, Settled, Brokers, Harm, APPENDED,
         |s| count(s.history.records.duplicated),
         "Records that a leader appended twice, because a producer sent them again.";

@@ -20,51 +20,12 @@ use crate::cluster::spec::ClusterSpec;
 use crate::cluster::summary::{InvariantResult, InvariantViolation};
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Outages, Timeline};
+use crate::interval::Interval;
 use crate::invariant::{Invariant, Observed, StateQuantity};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
-use crate::protocol::expression::{Expression, Operator, Quantity, Unit};
+use crate::protocol::expression::{Expression, Quantity, Unit};
 use crate::protocol::node::{Config, Event, Host, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
-
-/// The lowest and the highest value that an expression can have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Bounds(i64, i64);
-
-impl Bounds {
-    const FALSE: Bounds = Bounds(0, 0);
-    const TRUE: Bounds = Bounds(1, 1);
-    const UNKNOWN: Bounds = Bounds(i64::MIN, i64::MAX);
-
-    fn exactly(value: impl Into<i64>) -> Bounds {
-        let value = value.into();
-        Bounds(value, value)
-    }
-
-    fn negated(self) -> Bounds {
-        Bounds(1 - self.1, 1 - self.0)
-    }
-
-    #[inline]
-    fn combine(self, operator: Operator, other: Bounds) -> Bounds {
-        use Operator::*;
-        let (Bounds(low, high), Bounds(other_low, other_high)) = (self, other);
-        let apply = |left, right| operator.apply(left, right);
-        match operator {
-            _ if low == high && other_low == other_high => Bounds::exactly(apply(low, other_low)),
-            Equal => Bounds(0, (low <= other_high && other_low <= high).into()),
-            NotEqual => Bounds((high < other_low || other_high < low).into(), 1),
-            // The others are monotonic in each operand, because a divisor is a constant.
-            _ => {
-                let corners = [(low, other_high), (high, other_low), (high, other_high)];
-                let values = corners.map(|(left, right)| apply(left, right));
-                let first = Bounds::exactly(apply(low, other_low));
-                values
-                    .iter()
-                    .fold(first, |all, &it| Bounds(all.0.min(it), all.1.max(it)))
-            }
-        }
-    }
-}
 
 /// The groups of quantities that an event can change, as bits.
 mod group {
@@ -198,36 +159,23 @@ impl Reading<'_> {
         let premise = invariant
             .premise
             .as_ref()
-            .map_or(Bounds::TRUE, |it| self.bounds(it));
-        if premise == Bounds::FALSE {
+            .map_or(Interval::TRUE, |it| self.bounds(it));
+        if premise == Interval::FALSE {
             return Truth::NoPremise;
         }
         match (premise, self.bounds(&invariant.condition)) {
-            (Bounds::TRUE, Bounds::TRUE) => Truth::Holds,
-            (Bounds::TRUE, Bounds::FALSE) => Truth::Fails,
+            (Interval::TRUE, Interval::TRUE) => Truth::Holds,
+            (Interval::TRUE, Interval::FALSE) => Truth::Fails,
             _ => Truth::Unknown,
         }
     }
 
-    fn bounds(&self, expression: &Expression<Observed>) -> Bounds {
-        let operand = |operand: &Expression<Observed>| match *operand {
-            Expression::Constant(value, _) => Bounds::exactly(value),
-            Expression::Quantity(quantity) => self.value(quantity),
-            _ => self.bounds(operand),
-        };
-        match expression {
-            Expression::Not(inner) => operand(inner).negated(),
-            Expression::Binary(operator, operands) => match (operator, operand(&operands[0])) {
-                (Operator::And, Bounds::FALSE) => Bounds::FALSE,
-                (Operator::Or, Bounds::TRUE) => Bounds::TRUE,
-                (_, left) => left.combine(*operator, operand(&operands[1])),
-            },
-            leaf => operand(leaf),
-        }
+    fn bounds(&self, expression: &Expression<Observed>) -> Interval {
+        Interval::of(expression, &|quantity| self.value(quantity))
     }
 
     #[inline]
-    fn value(&self, quantity: Observed) -> Bounds {
+    fn value(&self, quantity: Observed) -> Interval {
         use StateQuantity::*;
         let Reading {
             view,
@@ -238,7 +186,7 @@ impl Reading<'_> {
         } = *self;
         let quantity = match quantity {
             Observed::State(quantity) => quantity,
-            Observed::Fault(index) => return Bounds::exactly(self.faults[index].is_active()),
+            Observed::Fault(index) => return Interval::exactly(self.faults[index].is_active()),
         };
         let leader = self.leader.map(|(_, replica)| replica.state());
         let offset =
@@ -246,7 +194,7 @@ impl Reading<'_> {
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
-            Writable => return self.writable.map_or(Bounds(0, 1), Bounds::exactly),
+            Writable => return self.writable.map_or(Interval(0, 1), Interval::exactly),
             Faults => Some(self.faults.iter().filter(|it| it.is_active()).count() as i64),
             HasLeader => Some(record.leader.is_some().into()),
             Leader => Some(record.leader.map_or(-1, |slot| self.id(slot).into())),
@@ -262,16 +210,16 @@ impl Reading<'_> {
             FollowerLeo => Some(view.replica(partition, slot).log().log_end_offset),
             Lag => (leader.zip(offset())).map(|(state, offset)| state.log_end_offset() - offset),
         };
-        value.map_or(Bounds::UNKNOWN, Bounds::exactly)
+        value.map_or(Interval::UNKNOWN, Interval::exactly)
     }
 
-    fn growing(&self, value: i64) -> Bounds {
-        Bounds(value, value + self.span_ms)
+    fn growing(&self, value: i64) -> Interval {
+        Interval(value.into(), (value + self.span_ms).into())
     }
 
-    fn since_caught_up(&self) -> Bounds {
+    fn since_caught_up(&self) -> Interval {
         let Some((host, replica)) = self.leader else {
-            return Bounds::UNKNOWN;
+            return Interval::UNKNOWN;
         };
         let broker = &self.view.brokers[host.broker.index()];
         let follower = broker.follower(host.replica, self.slot, self.view.config);
@@ -279,7 +227,7 @@ impl Reading<'_> {
         let is_idle = replica.state().isr().contains(self.slot)
             && follower.log_end_offset == replica.log().log_end_offset;
         if self.with_idle_fetches && is_idle {
-            Bounds(0, bounds.1)
+            Interval(0, bounds.1)
         } else {
             bounds
         }
@@ -333,17 +281,18 @@ impl Reading<'_> {
         let mut values = Vec::new();
         for quantity in quantities(invariant).chain([Leader, HighWatermark, Leo]) {
             let value = match (self.value(Observed::State(quantity)), quantity.unit()) {
-                (Bounds(low, high), _) if low < high => "unknown".to_owned(),
-                (Bounds(-1, _), _) if quantity == Leader => "none".to_owned(),
-                (Bounds(value, _), Unit::Condition) => (value != 0).to_string(),
+                (Interval(low, high), _) if low < high => "unknown".to_owned(),
+                (Interval(-1, _), _) if quantity == Leader => "none".to_owned(),
+                (Interval(value, _), Unit::Condition) => (value != 0).to_string(),
                 // Kafka writes 0 and −1 as the time for "never".
-                (Bounds(age, _), _)
-                    if quantity == SinceCaughtUp && age >= clock_ms(self.now).as_millis() =>
+                (Interval(age, _), _)
+                    if quantity == SinceCaughtUp
+                        && age >= clock_ms(self.now).as_millis().into() =>
                 {
                     "never".to_owned()
                 }
-                (Bounds(ms, _), Unit::Time) => SimDuration::from_millis(ms as u64).to_string(),
-                (Bounds(value, _), _) => value.to_string(),
+                (Interval(ms, _), Unit::Time) => SimDuration::from_millis(ms as u64).to_string(),
+                (Interval(value, _), _) => value.to_string(),
             };
             let text = format!("{quantity} = {value}");
             if !values.contains(&text) {
@@ -461,7 +410,9 @@ impl Check {
                     };
                     let earlier = previous.as_ref().and_then(|failing| failing[slot]);
                     let (since, reason) = earlier.unwrap_or((now, reason));
-                    let within = SimDuration::from_millis(reading.bounds(within).0.max(0) as u64);
+                    let within = SimDuration::from_millis(
+                        reading.bounds(within).0.clamp(0, i64::MAX.into()) as u64,
+                    );
                     if is_due && now >= since + within {
                         let reason = reason.describe(reading.faults);
                         let event = format!("the condition became false at {since}, {reason}");
@@ -811,33 +762,5 @@ impl Monitor {
         self.invariants
             .as_ref()
             .map_or_else(Vec::new, |it| it.results())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn bounds_are_the_extremes_of_all_values() {
-        let ranges = || (-2..=2).flat_map(|low| (low..=2).map(move |high| Bounds(low, high)));
-        for operator in Operator::ALL {
-            let fits = |&(left, right): &(Bounds, Bounds)| match operator {
-                Operator::And | Operator::Or => left.0.min(right.0) >= 0,
-                Operator::Divide => right.0 == right.1,
-                _ => true,
-            };
-            let pairs = ranges().flat_map(|left| ranges().map(move |right| (left, right)));
-            for (left, right) in pairs.filter(fits) {
-                let values = (left.0..=left.1)
-                    .flat_map(|a| (right.0..=right.1).map(move |b| operator.apply(a, b)));
-                let extremes = Bounds(values.clone().min().unwrap(), values.max().unwrap());
-                assert_eq!(
-                    left.combine(operator, right),
-                    extremes,
-                    "{left:?} {operator} {right:?}"
-                );
-            }
-        }
     }
 }

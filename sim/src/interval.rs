@@ -1,48 +1,40 @@
 //! Evaluates expressions on ranges of values. A condition is then true, false or unknown.
 
-use isrlab_sim::cluster::MetricValue;
-use isrlab_sim::protocol::expression::{Expression, Operator};
+use crate::protocol::expression::{Expression, Operator};
 
-/// The lowest and the highest possible value. Times are in nanoseconds, and rates in millionths.
-/// The error of a timestamp can exceed 64 bits in that unit.
+/// The lowest and the highest possible value. In nanoseconds, the error of a timestamp can exceed 64 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Interval(pub i128, pub i128);
+pub struct Interval(pub i128, pub i128);
 
-pub(super) const INFINITY: i128 = i128::MAX;
-
-/// Converts a value to the unit of an [`Interval`].
-pub(super) fn scaled(value: MetricValue) -> i128 {
-    match value {
-        MetricValue::Count(count) => count.into(),
-        MetricValue::Nanos(nanos) => nanos.into(),
-        MetricValue::Millis(millis) => i128::from(millis) * 1_000_000,
-        MetricValue::PerSecond(rate) => (rate * 1e6).round() as i128,
-    }
-}
+/// The end of a range without a limit.
+pub const INFINITY: i128 = i128::MAX;
 
 impl Interval {
-    pub(crate) const FALSE: Interval = Interval(0, 0);
-    pub(crate) const TRUE: Interval = Interval(1, 1);
+    /// A condition that is certainly false.
+    pub const FALSE: Interval = Interval(0, 0);
+    /// A condition that is certainly true.
+    pub const TRUE: Interval = Interval(1, 1);
     /// Any number. This is not a valid value for a condition.
-    pub(crate) const UNKNOWN: Interval = Interval(-INFINITY, INFINITY);
+    pub const UNKNOWN: Interval = Interval(-INFINITY, INFINITY);
 
-    pub(crate) fn exactly(value: impl Into<i128>) -> Interval {
+    /// Returns the range with only this value.
+    pub fn exactly(value: impl Into<i128>) -> Interval {
         let value = value.into();
         Interval(value, value)
     }
 
     /// Returns a range that contains every value of the expression.
-    pub(crate) fn of<Q: Copy>(
-        expression: &Expression<Q>,
-        read: &dyn Fn(Q) -> Interval,
-    ) -> Interval {
+    pub fn of<Q: Copy>(expression: &Expression<Q>, read: &impl Fn(Q) -> Interval) -> Interval {
         match expression {
             Expression::Constant(value, _) => Interval::exactly(*value),
             Expression::Quantity(quantity) => read(*quantity),
             Expression::Not(operand) => Interval::of(operand, read).negated(),
             Expression::Binary(operator, operands) => {
-                let [left, right] = operands.each_ref().map(|it| Interval::of(it, read));
-                left.combine(*operator, right)
+                match (operator, Interval::of(&operands[0], read)) {
+                    (Operator::And, Interval::FALSE) => Interval::FALSE,
+                    (Operator::Or, Interval::TRUE) => Interval::TRUE,
+                    (_, left) => left.combine(*operator, Interval::of(&operands[1], read)),
+                }
             }
         }
     }
@@ -69,6 +61,9 @@ impl Interval {
             // The parser accepts only a constant other than 0 as a divisor.
             Divide => i128::saturating_div,
         };
+        if self.0 == self.1 && other.0 == other.1 {
+            return Interval::exactly(apply(self.0, other.0));
+        }
         let mut corners = [self.0, self.1].map(|it| [apply(it, other.0), apply(it, other.1)]);
         corners.as_flattened_mut().sort_unstable();
         Interval(corners[0][0], corners[1][1])
