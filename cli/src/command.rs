@@ -4,6 +4,7 @@ use clap::{ArgMatches, CommandFactory, Parser, Subcommand};
 
 use crate::check::{CheckArgs, ExploreArgs};
 use crate::fuzz::FuzzArgs;
+use crate::init::InitArgs;
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
 use crate::paths;
@@ -54,7 +55,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Check with stateright", &["check", "explore"]),
     (
         "Write scenarios, for example for CI",
-        &["list", "show", "validate", "schema"],
+        &["init", "list", "show", "validate", "schema"],
     ),
     ("Real Kafka", &["reproduce", "logs"]),
     ("Other", &["completions"]),
@@ -115,9 +116,11 @@ pub(crate) enum Command {
     /// Break a cluster in the browser, and watch the effects
     #[command(after_help = PLAY_EXIT_CODES)]
     Play(PlayArgs),
+    /// Write a short scenario to start from
+    Init(InitArgs),
     /// List the built-in scenarios
     List(ListArgs),
-    /// Print a built-in scenario, for example as a template for your own
+    /// Print a built-in scenario or ISR rule
     Show(ShowArgs),
     /// Check scenario files without running them
     #[command(after_help = EXIT_CODES)]

@@ -1,6 +1,7 @@
 //! An HTTP/1.1 server for local pages, built on hyper.
 //!
 //! It limits the number of connections, and the size and the duration of each request.
+//! It refuses requests for other hosts, which a web site could send by DNS rebinding.
 
 use std::io;
 use std::net::TcpListener;
@@ -30,8 +31,6 @@ pub(crate) struct Request {
     pub method: String,
     /// Without the query string.
     pub path: String,
-    /// The `Host` header; empty if it is missing.
-    pub host: String,
     pub body: Bytes,
 }
 
@@ -123,13 +122,16 @@ async fn respond(
     {
         return Ok(response(StatusCode::BAD_REQUEST, "text/plain", ""));
     }
+    let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let status = match timeout(READ_TIMEOUT, Limited::new(body, body_bytes_max).collect()).await {
+        Ok(Ok(_)) if !host.is_some_and(is_local) => {
+            let help = "Use the URL that isrlab printed.\n";
+            return Ok(response(StatusCode::FORBIDDEN, "text/plain", help));
+        }
         Ok(Ok(body)) => {
-            let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
             let request = Request {
                 method: head.method.to_string(),
                 path: path.to_owned(),
-                host: host.unwrap_or_default().to_owned(),
                 body: body.to_bytes(),
             };
             return spawn_blocking(move || handler(request)).await;
@@ -139,4 +141,10 @@ async fn respond(
         Err(_) => StatusCode::REQUEST_TIMEOUT,
     };
     Ok(response(status, "text/plain", ""))
+}
+
+/// Whether a `Host` header names this machine. A tunnel may change the port.
+fn is_local(host: &str) -> bool {
+    let name = host.split_once(':').map_or(host, |(name, _)| name);
+    ["127.0.0.1", "localhost"].contains(&name)
 }

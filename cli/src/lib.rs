@@ -42,7 +42,8 @@ pub use isrlab_sim::protocol;
 /// The checks of runs and models. `docs/reference/verdicts.md` explains their outcomes.
 pub mod check {
     pub use isrlab_runner::{
-        Check, CheckKind, CheckTotal, ExitCode, InvariantFacts, Outcome, Policy, Status, Violation,
+        Check, CheckKind, CheckTotal, ExitCode, InvariantFacts, Margin, Outcome, Policy, Status,
+        Violation,
     };
 }
 

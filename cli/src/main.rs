@@ -10,6 +10,7 @@ mod examples;
 mod execute;
 mod fuzz;
 mod http;
+mod init;
 mod interrupt;
 mod library;
 mod logs;
@@ -41,6 +42,13 @@ fn main() -> std::process::ExitCode {
     let code = result.unwrap_or_else(|error| {
         output::error(&error.to_string());
         let code = error.exit_code();
+        // After invalid input, the path of `--junit` may be that of an input.
+        if code != ExitCode::BadInput
+            && let Ok(Some(path)) = options.try_get_one::<std::path::PathBuf>("junit")
+            && let Err(error) = paths::write_unfinished(path, &error.to_string())
+        {
+            output::error(&error.to_string());
+        }
         if matches!(options.try_get_one("format"), Ok(Some(Format::Json))) {
             let document = serde_json::json!({ "error": error.json(), "exit_code": code as u8 });
             output::result(&format!("{document:#}\n"), code);
@@ -62,6 +70,7 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::Reproduce(args) => reproduce::reproduce(&args)?,
         Command::Logs(args) => logs::logs(&args)?,
         Command::Play(args) => play::play(&args)?,
+        Command::Init(args) => init::init(&args)?,
         Command::List(args) => library::list(&args)?,
         Command::Show(args) => library::show(&args)?,
         Command::Validate(args) => library::validate(&args),

@@ -1,12 +1,13 @@
 //! Results go to standard output, everything else to standard error.
 //!
-//! Text from logs and scenarios can contain terminal control codes. This module escapes them in all that it prints.
+//! Text from logs and scenarios can contain terminal control codes, and commands for GitHub Actions.
+//! This module escapes them in all that it prints.
 
 use std::io::{self, ErrorKind, Write};
 
 use isrlab_kafka::logs;
 use isrlab_runner::{ExitCode, RunError};
-use isrlab_scenarios::printable::escape;
+use isrlab_scenarios::printable;
 use serde_json::{Value, json};
 
 /// The reason why a command failed.
@@ -49,6 +50,19 @@ impl Error {
     }
 }
 
+/// Escapes control codes and workflow commands. GitHub obeys `::` at the start of a line, and `##[` anywhere.
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for line in printable::escape(text).split_inclusive('\n') {
+        if line.trim_start().starts_with("::") {
+            escaped += &line.replacen(':', "\\u003a", 1);
+        } else {
+            escaped += line;
+        }
+    }
+    escaped.replace("##[", "##\\u005b")
+}
+
 /// Standard output, with control codes escaped. Each write must consist of whole characters.
 pub(crate) struct Stdout;
 
@@ -86,4 +100,9 @@ pub(crate) fn error(message: &str) {
 /// Prints a line to standard error.
 pub(crate) fn note(message: &str) {
     let _ = writeln!(io::stderr(), "{}", escape(message));
+}
+
+/// Prints one of isrlab's own workflow commands to standard error.
+pub(crate) fn annotation(command: &str) {
+    let _ = writeln!(io::stderr(), "{}", printable::escape(command));
 }

@@ -95,17 +95,22 @@ pub(crate) fn invalidate_junit() {
     });
     for path in paths.filter(|path| is_own_junit(path)) {
         let evidence = "isrlab failed or was killed; see its standard error";
-        let check = Check::new(
-            CheckKind::Completion,
-            "the command finishes",
-            Status::NotTested,
-            evidence,
-        );
-        if write_junit(path, "unfinished", &[CheckTotal::new(check, true)]).is_err() {
+        if write_unfinished(path, evidence).is_err() {
             // Emptying the file also works on a full disk and in a read-only folder.
             let _ = File::create(path);
         }
     }
+}
+
+/// Writes a JUnit report with one error, for a command that has no results.
+pub(crate) fn write_unfinished(path: &Path, evidence: &str) -> Result<(), RunError> {
+    let check = Check::new(
+        CheckKind::Completion,
+        "the command finishes",
+        Status::NotTested,
+        evidence,
+    );
+    write_junit(path, "unfinished", &[CheckTotal::new(check, true)])
 }
 
 /// Whether `path` is a regular file with a report by isrlab. A stream is not, even if it is redirected to one.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use isrlab_playground::{Backend, DEFAULT_SCENARIO, Start, WORKER, page, percent_done, respond};
 use isrlab_runner::folder::AtomicFile;
-use isrlab_runner::{Control, ExitCode, Progress, RunError};
+use isrlab_runner::{Control, DROPPED_EXPECTATIONS, ExitCode, Progress, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::http::{self, Request, StatusCode};
@@ -49,15 +49,10 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
         )?,
     };
     print_notes(&scenario, &[]);
-    if !scenario.expectations().is_empty()
-        && scenario
-            .layers()
-            .iter()
-            .any(|it| it.key() == Some("duration"))
-    {
-        crate::output::note(
-            "note: with another duration than in the file, the page has no expectations",
-        );
+    if scenario.drops_expectations([]) {
+        output::note(&format!(
+            "note: {DROPPED_EXPECTATIONS}, because the options change it"
+        ));
     }
     let start = Start::of(&scenario, !input.profile.is_empty())?;
     Ok(match &args.export {
@@ -68,8 +63,7 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
 
 /// Serves the page on the loopback address until Ctrl-C.
 ///
-/// Other web sites in the same browser must not reach the server. So the URL has a random path, and the `Host`
-/// header is checked against DNS rebinding.
+/// Other web sites in the same browser must not reach the server. So the URL has a random path.
 fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
     let cannot_listen = |error| {
         RunError::refused(format!(
@@ -80,7 +74,6 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
     let address = listener.local_addr().map_err(cannot_listen)?;
     let random = || RandomState::new().hash_one(0);
     let root = format!("/{:016x}{:016x}/", random(), random());
-    let hosts = [address.to_string(), format!("localhost:{}", address.port())];
     output::result(
         &format!("The playground is at http://{address}{root}\n"),
         ExitCode::Held,
@@ -88,16 +81,8 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
     output::note("Press Ctrl-C to stop.");
     // Clips have their own slot, so that they never stop the run of a scenario.
     let (runs, clips) = (Runs::default(), Runs::default());
-    let handler = move |Request {
-                            method,
-                            path,
-                            host,
-                            body,
-                        }| {
-        let json = match (
-            method.as_str(),
-            path.strip_prefix(&root).filter(|_| hosts.contains(&host)),
-        ) {
+    let handler = move |Request { method, path, body }| {
+        let json = match (method.as_str(), path.strip_prefix(&root)) {
             ("GET", Some("")) => {
                 return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone());
             }

@@ -75,7 +75,7 @@ impl OutputOptions {
         if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
             annotations(&document.name, &checks)
                 .lines()
-                .for_each(output::note);
+                .for_each(output::annotation);
         }
         if printed != code {
             paths::invalidate_junit();

@@ -9,7 +9,8 @@ use crate::output::Error;
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
-    /// Number of seeds for each profile and value [default: 1, or in a sweep the scenario's]
+    /// Number of seeds for each profile and value [default: 1; in a sweep the scenario's, or 20 if
+    /// it has expectations]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     #[command(flatten)]

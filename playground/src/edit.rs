@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{Fault, FaultKind};
 use isrlab_sim::engine::SimDuration;
 use serde::{Deserialize, Serialize};
@@ -107,11 +108,24 @@ impl FaultTiming {
     }
 }
 
+/// Returns the text of a built-in scenario for editing. It allows the violations that it expected.
+pub(crate) fn without_expectations(scenario: &Scenario) -> Result<String, Error> {
+    let mut document: DocumentMut = scenario.source_text().parse()?;
+    document.remove("expect");
+    let allowed = scenario.allowed_without_expectations();
+    if !allowed.is_empty() {
+        document["allow"] = Value::from_iter(allowed).into();
+    }
+    let name = scenario.name();
+    Ok(format!(
+        "# Changed from {name}, without its expectations.\n{document}"
+    ))
+}
+
 impl Edit {
-    /// Returns the edited text. It has no `[[expect]]` tables, because they describe the original scenario.
+    /// Returns the edited text.
     pub(crate) fn apply(self, text: &str) -> Result<String, Error> {
         let document: &mut DocumentMut = &mut text.parse()?;
-        document.remove("expect");
         match self {
             Edit::AddFault { mut fault } => {
                 let names = Vec::from_iter(
@@ -334,13 +348,10 @@ restart.after = "1m"
     }
 
     #[test]
-    fn a_new_fault_gets_a_free_name_and_drops_the_expectations() {
+    fn a_new_fault_gets_a_free_name() {
         let fault =
             json!({ "name": "gc", "kind": "pause", "at": "3000ms", "broker": 1, "for": "20s" });
-        let text = edited(
-            &format!("{TEXT}\n[[expect]]\nthat = 'x'\n"),
-            json!({ "type": "add_fault", "fault": fault }),
-        );
+        let text = edited(TEXT, json!({ "type": "add_fault", "fault": fault }));
         let table = "[[fault]]\nname = \"gc-2\"\nkind = \"pause\"\nat = \"3s\"\nbroker = 1\nfor = \"20s\"\n";
         assert_eq!(text, format!("{TEXT}\n{table}"));
         assert_eq!(

@@ -48,16 +48,18 @@ enum Request {
     /// Lists the scenarios, profiles and settings for the page's menus.
     Options,
     /// Loads a scenario of the library, or the default scenario if `name` is empty.
-    Open {
-        name: String,
-    },
+    Open { name: String },
     Edit {
         text: String,
         edit: Edit,
+        /// The name of the built-in scenario, if this is its first edit.
+        built_in: Option<String>,
     },
     Run {
         text: String,
         name: String,
+        /// Set if the user chose this built-in scenario and has not edited it. It replaces `text`.
+        built_in: Option<String>,
         /// If empty, the first and the last built-in profile of the scenario are run, and its own rules.
         profiles: Vec<String>,
         #[serde(default)]
@@ -176,7 +178,16 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
                 .ok_or(Error::NoSuchScenario(name))?;
             json!({ "text": entry.text })
         }
-        Request::Edit { text, edit } => json!({ "text": edit.apply(&text)? }),
+        Request::Edit {
+            mut text,
+            edit,
+            built_in,
+        } => {
+            if let Some(name) = built_in {
+                text = edit::without_expectations(&Scenario::from_library(&name)?)?;
+            }
+            json!({ "text": edit.apply(&text)? })
+        }
         // These responses can be large, so they are not built as trees first.
         Request::Clip {
             text,
@@ -193,11 +204,18 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
         Request::Run {
             text,
             name,
+            built_in,
             profiles,
             view,
         } => {
+            // The text may come from a shared link. An origin without a folder keeps it from reading files.
+            let origin = format!("{}.toml", name.replace(['/', '\\', ':'], "-"));
+            let (scenario, reference) = match built_in {
+                Some(name) => (Scenario::from_library(&name)?, name),
+                None => (Scenario::parse(&text, &origin)?, origin),
+            };
             return Ok(serde_json::to_string(&run_scenario(
-                &text, &name, &profiles, &view, threads, control,
+                scenario, &reference, &profiles, &view, threads, control,
             )?)?);
         }
     };
@@ -205,17 +223,14 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
 }
 
 fn run_scenario(
-    text: &str,
-    name: &str,
+    scenario: Scenario,
+    reference: &str,
     profiles: &[String],
     view: &View,
     threads: usize,
     control: Control<'_>,
 ) -> Result<RunResponse, Error> {
-    // The text may come from a shared link. An origin without a folder keeps it from reading files.
-    let origin = format!("{}.toml", name.replace(['/', '\\', ':'], "-"));
-    let scenario = Scenario::parse(text, &origin)?;
-    let mut plan = Plan::replay(limit_samples(scenario)?, &origin);
+    let mut plan = Plan::replay(limit_samples(scenario)?, reference);
     if profiles.is_empty() {
         keep_default_profiles(&mut plan.profiles);
     } else {
@@ -273,7 +288,7 @@ fn run_scenario(
         rules,
         fault_starts_ms,
         fault_repetitions_ms: repetitions.map(|it| (ms(it.0), ms(it.1))).collect(),
-        outline: Outline::of(text)?,
+        outline: Outline::of(plan.scenario.source_text())?,
         ineffective_faults: faults
             .filter(|(_, count)| *count == 0)
             .map(|(name, _)| name.clone())
@@ -412,7 +427,36 @@ mod tests {
     }
 
     fn run(name: &str, profiles: &[&str]) -> Value {
-        send(json!({ "type": "run", "text": text_of(name), "name": name, "profiles": profiles }))
+        send(json!({
+            "type": "run",
+            "text": text_of(name),
+            "name": name,
+            "built_in": (!name.is_empty()).then_some(name),
+            "profiles": profiles,
+        }))
+    }
+
+    #[test]
+    fn only_a_built_in_scenario_drops_its_expectations() {
+        let name = "kafka-1211";
+        let edit = json!({ "type": "remove_fault", "index": 0 });
+        for built_in in [Some(name), None] {
+            let request = |kind| {
+                send(json!({
+                    "type": kind,
+                    "text": text_of(name),
+                    "name": name,
+                    "built_in": built_in,
+                    "edit": edit,
+                    "profiles": ["kafka-3.3"],
+                }))
+            };
+            let text = request("edit")["text"].to_string();
+            assert_eq!(text.contains("[[expect]]"), built_in.is_none(), "{text}");
+            assert_eq!(text.contains("allow = "), built_in.is_some(), "{text}");
+            let results = request("run")["results"].to_string();
+            assert_eq!(results.contains("dropped expectations"), built_in.is_some());
+        }
     }
 
     #[test]

@@ -31,6 +31,7 @@ pub enum Backend {
 pub struct Start {
     /// Empty if `isrlab replay NAME` would run something else.
     name: String,
+    /// Empty for a built-in scenario, which the page opens by its name.
     text: String,
     /// If empty, the page chooses among those of the text.
     profiles: Vec<String>,
@@ -54,6 +55,8 @@ impl Start {
         }
         if scenario.layers().len() > 1 {
             start.text = scenario.merged_text()?;
+        } else if scenario.is_built_in() {
+            start.name = scenario.name().to_owned();
         } else if scenario.source_text() != DEFAULT_SCENARIO {
             start.name = scenario.name().to_owned();
             start.text = scenario.source_text().to_owned();

@@ -77,12 +77,18 @@
     run();
   }
 
+  /** Returns the name of the built-in scenario that the user chose, or null once it is edited. */
+  function builtInName() {
+    return (state.isFromList && state.text === state.originalText && state.name) || null;
+  }
+
   /** Returns an error message if an edit fails. */
   async function applyPendingEdits() {
     while (pendingEdits.length > 0) {
       const { change, isPreview } = pendingEdits.shift();
       const before = state.text;
-      const { text, problem } = await backend.send({ type: "edit", text: before, edit: change });
+      const request = { type: "edit", text: before, edit: change, built_in: builtInName() };
+      const { text, problem } = await backend.send(request);
       if (problem) return problem;
       // The user may have opened another scenario in the meantime.
       if (state.text !== before) continue;
@@ -167,6 +173,7 @@
       type: "run",
       text,
       name: name || "mine",
+      built_in: builtInName(),
       profiles,
       view,
     });
@@ -352,7 +359,7 @@
   const speed = () => Number($("speed").value) || state.run.duration_ms / isrlab.ClipLoader.LENGTH;
 
   function showCommand() {
-    const scenario = state.name && state.text === state.originalText ? state.name : "mine.toml";
+    const scenario = builtInName() ?? "mine.toml";
     const command = `isrlab replay ${scenario}${state.profiles.map((profile) => ` --profile ${profile}`).join("")}`;
     $("command").textContent = command;
   }
@@ -545,7 +552,7 @@
 
   function saveLink() {
     const { name, text, profiles, time, isSideBySide } = state;
-    shareLink.write({ name, text, profiles, at: time, isSideBySide });
+    shareLink.write({ name, text, profiles, at: time, isSideBySide, isBuiltIn: !!builtInName() });
   }
 
   // ---- Event listeners and startup
@@ -642,7 +649,8 @@
     const link = shareLink.read();
     const isLinkDamaged = !link && shareLink.isPresent();
     const profiles = link ? [] : initial.profiles.split(" ").filter(Boolean);
-    await open(link?.name ?? state.name, link?.text ?? (state.text || undefined), profiles);
+    const text = link?.isBuiltIn ? undefined : (link?.text ?? (state.text || undefined));
+    await open(link?.name ?? state.name, text, profiles);
     if (link?.profiles?.length > 0) {
       state.profiles = link.profiles;
       state.isSideBySide = link.isSideBySide ?? true;

@@ -5,6 +5,7 @@ use std::path::Path;
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::fuzz::is_counter;
 use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunError};
+use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -40,7 +41,7 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
         report.add_test_suite(suite);
     }
     let text = report.to_string().expect("writing to a String cannot fail");
-    AtomicFile::write(path, format!("{}\n", text.trim_end()).as_bytes())
+    AtomicFile::write(path, format!("{}\n", escape(text.trim_end())).as_bytes())
 }
 
 fn title(

@@ -2,7 +2,7 @@
 //!
 //! docs/reference/verdicts.md has the same table for users.
 
-pub use isrlab_scenarios::Status;
+pub use isrlab_scenarios::{Margin, Status};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
@@ -127,6 +127,9 @@ pub struct Check {
     pub cause: String,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
     pub evidence: String,
+    /// For an expectation that held: the distances from its limits, the smallest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub margins: Vec<Margin>,
     /// Where the user wrote it, as `file:line`; may be empty.
     pub place: String,
     /// The details, if the history of a run violates a property or an invariant.
@@ -181,6 +184,7 @@ impl Check {
             policy: None,
             cause: String::new(),
             evidence: evidence.into(),
+            margins: Vec::new(),
             place: String::new(),
             violation: None,
         }
@@ -263,7 +267,7 @@ pub struct CheckTotal {
     pub settings: String,
     /// The effect of `check` on the command, after `--strict` is applied.
     pub outcome: Outcome,
-    /// The check in the first run with the worst result.
+    /// The check in the first run with the worst result, or in the run closest to a limit that held.
     pub check: Check,
     /// The seed of that run.
     pub seed: Option<u64>,
@@ -312,7 +316,14 @@ impl CheckTotal {
             .find(|total| total.check.key() == self.check.key())
         {
             None => totals.push(self),
-            Some(total) if total.check.rank() == self.check.rank() => total.runs += self.runs,
+            Some(total) if total.check.rank() == self.check.rank() => {
+                total.runs += self.runs;
+                let (new, old) = (&self.check.margins, &total.check.margins);
+                if !new.is_empty() && (old.is_empty() || new < old) {
+                    total.check = self.check;
+                    total.seed = self.seed;
+                }
+            }
             Some(total) if rank(total) < rank(&self) => *total = self,
             Some(_) => {}
         }

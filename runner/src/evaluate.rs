@@ -37,6 +37,7 @@ pub(crate) fn checks(
         let place = scenario.location_of(expectation);
         checks.push(Check {
             place,
+            margins: verdict.margins,
             ..Check::new(
                 CheckKind::Expectation,
                 expectation.sentence(),

@@ -29,7 +29,9 @@ mod statistic;
 pub mod stats;
 mod unvalidated;
 
-pub use check::{Check, CheckKind, CheckTotal, InvariantFacts, Outcome, Policy, Status, Violation};
+pub use check::{
+    Check, CheckKind, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Violation,
+};
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;
 pub use evaluate::{ONLY_IF, OVERLOAD};
@@ -41,7 +43,7 @@ pub use isrlab_scenarios::EXPECTATION;
 pub use parts::{Parts, work};
 pub use plan::{Cell, Plan, Seeds, quoted};
 pub use real::{NOT_OBSERVED, Reproduction, Row};
-pub use results::{CellResult, Results};
+pub use results::{CellResult, DROPPED_EXPECTATIONS, Results};
 pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};
 pub use statistic::{PROPORTIONS, Proportion, Statistic};
 

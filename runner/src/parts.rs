@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use isrlab_sim::engine::SimTime;
 use serde::{Deserialize, Serialize};
 
-use crate::folder::{AtomicFile, CommandKind, read_member};
+use crate::folder::{AtomicFile, CommandKind, checksum, read_member};
 use crate::fuzz::{self, BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 use crate::{
     Cell, Control, Plan, Progress, Results, RunError, RunRecord, parallel, run_unobserved,
@@ -42,6 +42,20 @@ impl Part {
     pub(crate) fn runs_done(&self) -> usize {
         self.records.len().saturating_add(self.campaign.runs)
     }
+
+    /// Returns the content of its file: the JSON array `[CRC-32 of the part, part]`.
+    fn to_file(&self) -> String {
+        let json = serde_json::to_string(self).expect("a part is plain data");
+        format!("[{},{json}]", crc32fast::hash(json.as_bytes()))
+    }
+
+    /// Returns `None` if the file is damaged.
+    fn from_file(bytes: &[u8]) -> Option<Part> {
+        let text = str::from_utf8(bytes).ok()?;
+        let (crc, json) = text.strip_prefix('[')?.strip_suffix(']')?.split_once(',')?;
+        let is_intact = crc.parse() == Ok(crc32fast::hash(json.as_bytes()));
+        is_intact.then(|| serde_json::from_str(json).ok())?
+    }
 }
 
 /// The parts of one plan.
@@ -59,7 +73,7 @@ pub struct Parts<'a> {
 
 impl<'a> Parts<'a> {
     /// `folder` must exist, and may only hold parts of this plan. A damaged part counts as missing,
-    /// and so does one whose [files](RunRecord::files) are missing or have another size.
+    /// and so does one whose [files](RunRecord::files) are missing or have changed.
     ///
     /// # Errors
     /// If a part cannot be read.
@@ -115,10 +129,9 @@ impl<'a> Parts<'a> {
     }
 
     pub(crate) fn load(&self, number: usize) -> Result<Part, RunError> {
-        let part = read_member(&self.path(number))?
-            .and_then(|bytes| serde_json::from_slice::<Part>(&bytes).ok());
-        let is_whole = |(name, bytes): &(String, u64)| {
-            (self.folder.join(name).symlink_metadata()).is_ok_and(|file| file.len() == *bytes)
+        let part = read_member(&self.path(number))?.and_then(|bytes| Part::from_file(&bytes));
+        let is_whole = |(name, crc): &(String, u32)| {
+            checksum(&self.folder.join(name)).is_ok_and(|found| found == Some(*crc))
         };
         let fits = |part: &Part| {
             let mut records = part.records.iter().zip(self.runs(number));
@@ -134,10 +147,7 @@ impl<'a> Parts<'a> {
     }
 
     pub(crate) fn save(&self, part: &Part) -> Result<(), RunError> {
-        AtomicFile::write(
-            &self.path(part.number),
-            &serde_json::to_vec(part).expect("a part is plain data"),
-        )
+        AtomicFile::write(&self.path(part.number), part.to_file().as_bytes())
     }
 
     /// Reports more finished runs and virtual time.

@@ -18,6 +18,9 @@ use crate::{Check, Control, Gate, RunError, Statistic, VERSION, parallel};
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
 
+/// The default number of seeds of a sweep that has expectations.
+const SEEDS_WITH_EXPECTATIONS: u64 = 20;
+
 const RUNS_MAX: usize = 1_000_000_000;
 
 /// The runs of a replay, sweep or search. A replay is a sweep that varies no key. A search
@@ -83,7 +86,7 @@ struct StoredPlan {
 pub struct Cell {
     /// Its position in the plan, from 0.
     pub number: usize,
-    /// The scenario with the cell's values set. Only the expectations about this cell apply.
+    /// The scenario with the cell's values set.
     pub scenario: Scenario,
     /// The cluster of `scenario` under the cell's profile.
     pub spec: ClusterSpec,
@@ -134,6 +137,7 @@ impl Plan {
     }
 
     /// Turns a replay into a sweep. The scenario's `[sweep]` has the defaults of `vary` and `seeds`.
+    /// Without a number of seeds, it runs 20 if an expectation applies, and otherwise 1.
     ///
     /// # Errors
     /// If one of `vary` is not `KEY=VALUES`.
@@ -150,10 +154,18 @@ impl Plan {
             })?);
         }
         let written = self.scenario.sweep();
-        self.seeds.count = seeds.or(written.map(|sweep| sweep.seeds)).unwrap_or(1);
         if let Some(sweep) = written.filter(|_| vary.is_empty()) {
             self.axes.clone_from(&sweep.axes);
         }
+        let mut expectations = self.scenario.expectations().iter();
+        let has_expectations = !self.scenario.drops_expectations(&self.axes)
+            && expectations.any(|it| self.profiles.iter().any(|profile| it.applies_to(profile)));
+        let default = if has_expectations {
+            SEEDS_WITH_EXPECTATIONS
+        } else {
+            1
+        };
+        self.seeds.count = seeds.or(written.and_then(|it| it.seeds)).unwrap_or(default);
         Ok(self)
     }
 

@@ -17,7 +17,10 @@ const FULL_CELLS_MAX: usize = 1_000;
 const INTERRUPTED: &str = "the runs were interrupted";
 
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
-                                 with `fault(…)`, `at`, `violates`, expected events or the scope as-written";
+                                 with `fault(…)`, `at`, `violates` or expected events";
+
+/// The name of the check that replaces the expectations of a changed built-in scenario.
+pub const DROPPED_EXPECTATIONS: &str = "the built-in scenario dropped expectations";
 
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]
@@ -47,7 +50,8 @@ pub struct CellResult {
     pub profile: String,
     /// The value of each varied key.
     pub settings: BTreeMap<String, String>,
-    /// The outcome of its checks. It is at least `Incomplete` if runs are missing.
+    /// The outcome of its checks. It is at least `Incomplete` if runs are missing. In a sweep it is
+    /// at least `Skipped` if none of the scenario's expectations applies, or a varied key is unused.
     pub outcome: Outcome,
     /// The number of finished runs.
     pub runs: u64,
@@ -199,44 +203,25 @@ impl Results {
                 )
             })
             .collect();
-        let mut missing = Vec::new();
         if cell.runs < plan.seeds.count {
             let evidence = format!("{} runs of the cell finished", cell.runs);
-            missing.push(Check::new(
+            let check = Check::new(
                 CheckKind::Completion,
                 INTERRUPTED,
                 Status::NotTested,
                 evidence,
-            ));
+            );
+            totals.push(CheckTotal::new(check, plan.strict));
         }
-        // The scenario's own sweep has its own expectations. Otherwise, a strict replay of this cell would skip the same ones.
-        let is_covered = plan.scenario.sweep().is_some()
-            && totals
-                .iter()
-                .any(|it| it.check.kind == CheckKind::Expectation);
-        if plan.strict && !plan.axes.is_empty() && !is_covered {
-            for expectation in plan.scenario.expectations() {
-                let name = expectation.sentence();
-                let place = plan.scenario.location_of(expectation);
-                if expectation.is_under(plan.profile(number))
-                    && !totals
-                        .iter()
-                        .any(|it| it.check.name == name && it.check.place == place)
-                {
-                    let reason = "it applies only to the cluster as written in the scenario file";
-                    missing.push(Check {
-                        place,
-                        ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
-                    });
-                }
-            }
-        }
-        totals.extend(
-            missing
-                .into_iter()
-                .map(|check| CheckTotal::new(check, plan.strict)),
-        );
         cell.outcome = Outcome::of(&totals);
+        if plan.kind == CommandKind::Sweep
+            && !plan.scenario.expectations().is_empty()
+            && !totals
+                .iter()
+                .any(|it| it.check.kind == CheckKind::Expectation)
+        {
+            cell.outcome = cell.outcome.max(Outcome::Skipped);
+        }
         let is_large = plan.cells() > FULL_CELLS_MAX;
         if is_large {
             let asked = plan.asked_metrics();
@@ -293,6 +278,7 @@ impl Results {
         )];
         let is_about_build = |it: &Expectation| it.is_under(&plan.profiles[0]);
         let expectations = plan.scenario.expectations();
+        let mut dropped = 0;
         for (index, expectation) in expectations.iter().enumerate().filter(|_| is_complete) {
             let name = expectation.sentence();
             let place = plan.scenario.location_of(expectation);
@@ -310,15 +296,43 @@ impl Results {
                     let profile = plan.profiles[0].name();
                     format!("none of the scenario's expectations applies to {profile}")
                 }
+                _ if plan.scenario.is_built_in() => {
+                    dropped += 1;
+                    continue;
+                }
                 CommandKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
-                _ => expectation.skip_reason(&plan.profiles),
+                _ => {
+                    let names = Vec::from_iter(expectation.profiles().iter().map(|it| it.name()));
+                    format!("no run uses {}", names.join(" or "))
+                }
             };
             checks.push(Check {
                 place,
                 ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
             });
         }
+        if dropped > 0 {
+            let evidence = format!(
+                "{dropped} of {} not tested, because this command changes the scenario",
+                expectations.len()
+            );
+            checks.push(Check::new(
+                CheckKind::Premise,
+                DROPPED_EXPECTATIONS,
+                Status::NotTested,
+                evidence,
+            ));
+        }
         for unused in plan.scenario.unused_settings(&plan.axes) {
+            if plan.axes.iter().any(|axis| {
+                axis.key()
+                    .trim_start_matches("settings.")
+                    .starts_with(&unused.name)
+            }) {
+                for cell in &mut self.cells {
+                    cell.outcome = cell.outcome.max(Outcome::Skipped);
+                }
+            }
             checks.push(Check {
                 place: unused.place.clone(),
                 ..Check::new(

@@ -63,9 +63,9 @@ pub struct RunRecord {
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_validated: BTreeSet<String>,
-    /// The name and the size in bytes of each file that the run wrote beside its part.
+    /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub files: Vec<(String, u64)>,
+    pub files: Vec<(String, u32)>,
 }
 
 impl RunRecord {

@@ -113,7 +113,7 @@ fn t_quantile_975(degrees: u64) -> f64 {
 }
 
 /// Wilson's 95 % interval for a share of `hits` in `total`; `None` if `total` is 0.
-fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
+pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     if total == 0 {
         return None;
     }

@@ -43,3 +43,30 @@ pub(crate) fn is_setting_of(owner: &str, name: &str) -> bool {
 pub(crate) fn is_not_simulated(name: &str) -> bool {
     is_setting(name) && SchemaNode::tables().all(|table| table.key(name).is_none())
 }
+
+/// Java's `Long.MAX_VALUE`.
+const NEVER: &str = "9223372036854775807";
+
+/// The defaults of the settings that could change a result, and that a scenario cannot change.
+/// They come from Kafka's `KafkaConfig` and `LogConfig`, and from librdkafka's `CONFIGURATION.md`.
+const FIXED_DEFAULTS: [(&str, &str); 14] = [
+    ("batch.num.messages", "10000"),
+    ("controlled.shutdown.enable", "true"),
+    ("default.replication.factor", "1"),
+    ("eligible.leader.replicas.enable", "false"),
+    ("flush.messages", NEVER),
+    ("flush.ms", NEVER),
+    ("log.flush.interval.messages", NEVER),
+    ("log.flush.interval.ms", NEVER),
+    ("queue.buffering.max.kbytes", "1048576"),
+    ("queue.buffering.max.messages", "100000"),
+    ("replica.selector.class", ""),
+    ("replica.socket.timeout.ms", "30000"),
+    ("socket.timeout.ms", "60000"),
+    ("unclean.leader.election.interval.ms", "300000"),
+];
+
+/// Returns the default of a setting that could change a result, and that is not simulated.
+pub(crate) fn fixed_default(name: &str) -> Option<&'static str> {
+    Some(FIXED_DEFAULTS.iter().find(|it| it.0 == name)?.1)
+}

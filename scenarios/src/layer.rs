@@ -10,6 +10,8 @@ const PROPERTY_PREFIX: &str = "properties.";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LayerKind {
+    /// A scenario of the library that was selected by its name. A copy of it is a `File`.
+    BuiltIn,
     /// The scenario's own file.
     File,
     /// A file that adds one `[[rule]]` table.
@@ -68,7 +70,9 @@ impl Layer {
     /// Returns its name in messages: a file, or an option such as `--set`.
     pub fn origin(&self) -> &str {
         match self.kind {
-            LayerKind::File | LayerKind::Rule | LayerKind::Invariants => &self.file,
+            LayerKind::BuiltIn | LayerKind::File | LayerKind::Rule | LayerKind::Invariants => {
+                &self.file
+            }
             LayerKind::Property if self.place.is_empty() => "--properties",
             LayerKind::Property => &self.place,
             LayerKind::Set => "--set",
@@ -90,7 +94,7 @@ impl Layer {
     /// Returns the option and argument that add it to a command; `None` for the scenario's own file.
     pub fn option(&self) -> Option<(&'static str, String)> {
         Some(match self.kind {
-            LayerKind::File => return None,
+            LayerKind::BuiltIn | LayerKind::File => return None,
             LayerKind::Rule => ("--rule", self.file.clone()),
             LayerKind::Invariants => ("--invariants", self.file.clone()),
             LayerKind::Property => ("--set", format!("{PROPERTY_PREFIX}{}", self.text)),

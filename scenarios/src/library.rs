@@ -2,6 +2,9 @@
 
 use std::sync::LazyLock;
 
+/// The scenario that `isrlab init` writes.
+pub const STARTER: &str = include_str!("../starter.toml");
+
 /// A scenario or rule file that is compiled into isrlab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryEntry {

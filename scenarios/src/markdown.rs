@@ -1,4 +1,4 @@
-//! Writes the tables of all reference pages.
+//! Writes the Markdown of reference pages and stories.
 
 use itertools::Itertools;
 
@@ -33,6 +33,28 @@ pub fn table<const N: usize>(
     )
 }
 
+/// Escapes a text from a file, so that it cannot add HTML, a link, an image or a code block.
+pub fn text(text: &str) -> String {
+    let escapes = [
+        ("\\", "\\\\"),
+        ("<", "&lt;"),
+        ("`", "\\`"),
+        ("~", "\\~"),
+        ("](", "]\\("),
+        ("]:", "]\\:"),
+    ];
+    escapes
+        .iter()
+        .fold(text.to_owned(), |text, (from, to)| text.replace(from, to))
+}
+
+/// Returns a code block that `lines` cannot close. They must end with a line break.
+pub fn code_block(language: &str, lines: &str) -> String {
+    let longest = lines.split(|c| c != '`').map(str::len).fold(2, usize::max);
+    let fence = "`".repeat(longest + 1);
+    format!("{fence}{language}\n{lines}{fence}\n")
+}
+
 /// Formats a text as inline code.
 pub fn code(text: &str) -> String {
     format!("`{text}`")
@@ -41,4 +63,18 @@ pub fn code(text: &str) -> String {
 /// Formats each name as inline code, with commas between them.
 pub(crate) fn code_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().map(code).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_cannot_add_markup() {
+        assert_eq!(
+            text(r"<b> ![a](b) \` [1, 2]"),
+            r"&lt;b> ![a]\(b) \\\` [1, 2]"
+        );
+        assert_eq!(code_block("toml", "```\n"), "````toml\n```\n````\n");
+    }
 }

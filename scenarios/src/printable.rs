@@ -2,9 +2,11 @@
 
 use std::borrow::Cow;
 
-/// Whether `c` is a control character (C0, DEL or C1), or a bidirectional embedding, override or isolate.
+/// Whether `c` is a control character (C0, DEL or C1), a bidirectional embedding, override or isolate,
+/// or one of the two other characters that XML forbids.
 fn is_unprintable(c: char) -> bool {
-    c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    c.is_control()
+        || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }
 
 /// Writes control characters and bidirectional overrides as escapes, such as `\u001b`. Tabs and line ends stay.

@@ -8,13 +8,13 @@ use itertools::Itertools;
 
 use crate::build::range_notes;
 use crate::build::supported::{has_effect, has_setting};
-use crate::file::{Mirror, ScenarioFile};
+use crate::file::{Mirror, ScenarioFile, Settings};
 use crate::layer::{Layer, LayerKind};
 use crate::properties::{
     CLIENTS, UnusedSetting, client_names, concerns_replication, profile_names,
 };
 use crate::scenario::Scenario;
-use crate::schema::SchemaNode;
+use crate::schema::{SchemaNode, literal_default};
 use crate::sweep::Axis;
 use crate::versions::versions_with;
 
@@ -52,11 +52,26 @@ impl Scenario {
     /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
+        // The owner of an ambiguous setting does not matter if the clients already have its value.
+        unused.retain(|it| {
+            let layers = self.input.properties.client_layers(it, self.file());
+            layers.is_none_or(|layers| !self.runs_like(self.layers_with(layers)))
+        });
         for cell in self.sample_cells(axes) {
-            unused.extend_from_slice(&cell.hidden);
+            // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
+            let is_spelt_out = |name: &str| {
+                cell.blueprint.properties.iter().any(|it| it == name) && cell.has_default(name)
+            };
+            unused.extend(
+                cell.hidden
+                    .iter()
+                    .filter(|it| !is_spelt_out(&it.name))
+                    .cloned(),
+            );
             for (name, layer) in cell.applied_overrides() {
                 if (layer.kind != LayerKind::Property || concerns_replication(name))
                     && cell.selected().iter().all(|it| ignores(it, name))
+                    && !cell.has_default(name)
                     && let Some(reason) = no_effect(name, cell.selected())
                 {
                     unused.push(UnusedSetting::new(
@@ -71,6 +86,21 @@ impl Scenario {
             .into_iter()
             .unique_by(|it| (it.name.clone(), it.place.clone()))
             .collect()
+    }
+
+    /// Whether `[settings]` gives a key the value that each selected profile has without it.
+    fn has_default(&self, name: &str) -> bool {
+        let value = |settings: &Settings| settings.to_properties().remove(name);
+        let Some(given) = self.file().settings.as_ref().and_then(value) else {
+            return false;
+        };
+        let documented = SchemaNode::section("settings").key(name).and_then(|key| {
+            value(&Settings::default().with(name, literal_default(key.text("description"))))
+        });
+        self.selected().iter().all(|profile| {
+            let default = value(&Settings::of(&profile.defaults));
+            default.as_ref().or(documented.as_ref()) == Some(&given)
+        })
     }
 
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.

@@ -1,7 +1,7 @@
 //! Loading a scenario, and applying overrides to it.
 //!
-//! An *override* replaces one value of the file, like `--set KEY=VALUE`. "As written" means that
-//! overrides have not changed the cluster. A *cell* of a sweep is one value of each varied key.
+//! An *override* replaces one value of the file, like `--set KEY=VALUE`.
+//! A *cell* of a sweep is one value of each varied key.
 //! *Recorded files* are CSV files with the times at which a producer sends, and reassignment plans.
 
 use std::path::{Path, PathBuf};
@@ -13,14 +13,15 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
+use itertools::Itertools;
 
 use crate::build::rules::{self, OwnRule, ProfileError};
-use crate::build::{Blueprint, InputFile, InputFiles, Scope, supported};
+use crate::build::{Blueprint, InputFile, InputFiles, Origin, supported};
 use crate::check_names::CheckNames;
 use crate::diagnostic::{LoadError, Problem};
 use crate::document::Document;
 use crate::expect::{Check, Expectation, ExpectationObserver, Run, Verdict};
-use crate::file::{ExpectationScope, ScenarioFile};
+use crate::file::ScenarioFile;
 use crate::file_kind::FileKind;
 use crate::layer::{Layer, LayerKind};
 use crate::library::library;
@@ -32,22 +33,8 @@ use crate::source::Sources;
 use crate::suggest::did_you_mean;
 use crate::sweep::{Axis, SweepSpec};
 
-/// Keys that can be set without changing the cluster that the expectations were written for.
-const RUN_KEYS: [&str; 6] = [
-    "allow",
-    "seed",
-    "sample.every",
-    "duration",
-    "compare",
-    "expectations.scope",
-];
-
-/// Whether overrides have changed the cluster of the file.
-#[derive(PartialEq)]
-enum Cluster {
-    AsWritten,
-    Changed,
-}
+/// Keys that select or judge the runs of a built-in scenario, and do not change them.
+const RUN_KEYS: [&str; 4] = ["allow", "seed", "sample.every", "compare"];
 
 /// The profiles that will run. Overrides are checked only under these.
 #[derive(Clone, Debug)]
@@ -84,8 +71,6 @@ pub struct Scenario {
     pub(crate) blueprint: Arc<Blueprint>,
     /// The last cluster that loading has checked. Most runs need just this one.
     checked: Option<Arc<(Profile, ClusterSpec)>>,
-    /// The duration in the file, before overrides.
-    written_duration: SimDuration,
     /// The profiles that the file compares, before overrides.
     written_compare: Vec<Profile>,
 }
@@ -118,7 +103,8 @@ impl Scenario {
         }
     }
 
-    /// Reads a scenario of the library.
+    /// Reads a scenario of the library. Unlike a file, it drops its expectations if overrides
+    /// change its runs, and under profiles that it does not compare.
     ///
     /// # Errors
     /// If the library has no scenario of that name; the message suggests a similar one.
@@ -130,7 +116,8 @@ impl Scenario {
                 suggest_library_name(name),
             ));
         };
-        load_text(&entry.origin(), entry.text, InputFiles::default())
+        let layer = Layer::new(LayerKind::BuiltIn, &entry.origin(), entry.text);
+        load_layer(layer, InputFiles::default())
     }
 
     /// Reads a scenario file. Without `allow_outside`, recorded files must be in its folder.
@@ -145,7 +132,9 @@ impl Scenario {
             files: vec![],
         };
         read_file(path, "a scenario file", suggest_library_name)
-            .and_then(|text| load_text(&path.display().to_string(), &text, inputs))
+            .and_then(|text| {
+                load_layer(Layer::scenario(&path.display().to_string(), &text), inputs)
+            })
             .map_err(|error| FileKind::Scenario.explain(path, error))
     }
 
@@ -162,7 +151,7 @@ impl Scenario {
             folder: folder.map(Path::to_owned),
             ..InputFiles::default()
         };
-        load_text(origin, text, inputs)
+        load_layer(Layer::scenario(origin, text), inputs)
     }
 
     /// Restores a scenario from its [layers](Scenario::layers), its [inputs](Scenario::inputs) and
@@ -178,14 +167,15 @@ impl Scenario {
         let refuse = |message: String| LoadError::in_file("scenario", message, None);
         let (first, rest) = layers
             .split_first()
-            .ok_or_else(|| refuse("has no layers".into()))?;
+            .filter(|(first, _)| first.kind <= LayerKind::File)
+            .ok_or_else(|| refuse("its first layer is not a scenario".into()))?;
         let inputs = InputFiles {
             files,
             ..InputFiles::default()
         };
         let (rules, overrides): (Vec<_>, Vec<_>) =
             rest.iter().cloned().partition(|it| it.key().is_none());
-        let scenario = load_text(&first.file, &first.text, inputs)?.with_layers(rules)?;
+        let scenario = load_layer(first.clone(), inputs)?.with_layers(rules)?;
         let profiles: Result<_, _> = profiles.iter().map(|name| scenario.profile(name)).collect();
         let selection = Selection::Given(profiles.map_err(|error| refuse(error.to_string()))?);
         scenario.select(selection).with_layers(overrides)
@@ -207,10 +197,13 @@ impl Scenario {
     pub fn with_file(&self, file: ScenarioFile) -> Result<Scenario, LoadError> {
         let input = Input {
             built: Some(OnceLock::new()),
-            ..Input::new(self.origin(), "", self.input.inputs.clone())
+            ..Input::new(
+                Layer::scenario(self.origin(), ""),
+                self.input.inputs.clone(),
+            )
         };
         let document = Document::check(file.to_value()?, None, SchemaNode::root());
-        input.build(document, Scope::FILE)
+        input.build(document, Origin::File)
     }
 
     /// Adds a rule, like `--rule`.
@@ -291,13 +284,10 @@ impl Scenario {
         self.with_layers(overrides.iter().map(layer))
     }
 
-    /// Whether other layers produce the same runs and have the same `expectations.scope` and `allow`.
+    /// Whether other layers produce the same runs and have the same `allow`.
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
-        let Ok(other) = &self.reload(layers, Cluster::Changed) else {
+        let Ok(other) = &self.reload(layers, true) else {
             return false;
-        };
-        let as_written = |scenario: &Scenario| {
-            scenario.file().expectations_scope == Some(ExpectationScope::AsWritten)
         };
         let (file, other_file) = (self.file(), other.file());
         // In a random cluster, even a default value replaces a random one.
@@ -307,7 +297,6 @@ impl Scenario {
             .is_some_and(|fuzz| fuzz.random_cluster == Some(true));
         (self.seed(), self.sample_every(), self.profiles())
             == (other.seed(), other.sample_every(), other.profiles())
-            && as_written(self) == as_written(other)
             && file.allow == other_file.allow
             && file.fuzz == other_file.fuzz
             && (!is_random || file.settings == other_file.settings)
@@ -318,7 +307,7 @@ impl Scenario {
     }
 
     /// Returns the scenario for one cell of a sweep. `point` has each axis with the index of its
-    /// value. Only expectations about this cell apply. Earlier overrides stay.
+    /// value. Earlier overrides stay.
     ///
     /// # Errors
     /// If a key cannot be set, or if the scenario has mistakes with the values.
@@ -329,7 +318,20 @@ impl Scenario {
         let layers = point.iter().map(|(axis, value)| {
             Layer::of_override(LayerKind::Vary, axis.key(), axis.values()[*value].text())
         });
-        self.with_layers(layers)
+        let is_changed = self.drops_expectations(point.iter().map(|(axis, _)| *axis));
+        self.reload(self.layers_with(layers), is_changed)
+    }
+
+    /// Whether it was selected from the library by its name.
+    pub fn is_built_in(&self) -> bool {
+        self.input.sources.0[0].kind == LayerKind::BuiltIn
+    }
+
+    /// Whether it is a built-in scenario that overrides or `axes` change. Its own `[sweep]` is no change.
+    pub fn drops_expectations<'a>(&self, axes: impl IntoIterator<Item = &'a Axis>) -> bool {
+        let is_own = |axis| self.sweep().is_some_and(|sweep| sweep.axes.contains(axis));
+        self.expectations().iter().any(|it| it.is_dropped)
+            || self.is_built_in() && !axes.into_iter().all(is_own)
     }
 
     /// Returns its `[sweep]` table, if it has one.
@@ -337,30 +339,36 @@ impl Scenario {
         self.blueprint.sweep.as_ref()
     }
 
-    fn with_layers(&self, added: impl IntoIterator<Item = Layer>) -> Result<Scenario, LoadError> {
+    pub(crate) fn layers_with(&self, added: impl IntoIterator<Item = Layer>) -> Vec<Layer> {
         let mut layers = self.layers().to_vec();
         layers.extend(added);
         layers.sort_by_key(Layer::kind);
-        let keeps_cluster = |layer: &Layer| layer.key().is_none_or(|key| RUN_KEYS.contains(&key));
-        if !layers.iter().all(keeps_cluster) {
-            let changed = self.reload(layers.clone(), Cluster::Changed)?;
-            // Overrides that repeat the values of the file leave the cluster as written.
-            let needs_as_written = changed
-                .expectations()
-                .iter()
-                .any(|expectation| expectation.is_as_written);
-            let written = layers.iter().filter(|it| keeps_cluster(it)).cloned();
-            if !(needs_as_written && changed.runs_like(written.collect())) {
+        layers
+    }
+
+    fn with_layers(&self, added: impl IntoIterator<Item = Layer>) -> Result<Scenario, LoadError> {
+        let layers = self.layers_with(added);
+        let keeps_runs = |layer: &Layer| layer.key().is_none_or(|key| RUN_KEYS.contains(&key));
+        if self.is_built_in() && !layers.iter().all(keeps_runs) {
+            let changed = self.reload(layers.clone(), true)?;
+            // An override that repeats a value or a default is no change.
+            let unchanged = layers.iter().filter(|it| keeps_runs(it)).cloned();
+            if !changed.runs_like(unchanged.collect()) {
                 return Ok(changed);
             }
         }
-        self.reload(layers, Cluster::AsWritten)
+        self.reload(layers, false)
     }
 
-    fn reload(&self, layers: Vec<Layer>, cluster: Cluster) -> Result<Scenario, LoadError> {
-        let scope = Scope {
-            as_written: cluster == Cluster::AsWritten,
-            compare: Some(&self.written_compare),
+    /// With `is_changed`, a built-in scenario drops its expectations.
+    fn reload(&self, layers: Vec<Layer>, is_changed: bool) -> Result<Scenario, LoadError> {
+        let origin = if self.is_built_in() {
+            Origin::BuiltIn {
+                is_changed,
+                compare: Some(&self.written_compare),
+            }
+        } else {
+            Origin::File
         };
         let input = Input {
             sources: Sources(layers),
@@ -368,9 +376,8 @@ impl Scenario {
             ..self.input.clone()
         };
         Ok(Scenario {
-            written_duration: self.written_duration,
             written_compare: self.written_compare.clone(),
-            ..input.load(scope)?
+            ..input.load(origin)?
         })
     }
 
@@ -430,8 +437,8 @@ impl Scenario {
 
     /// Merges its layers into one TOML text that has the same runs under the selected profiles.
     ///
-    /// The text compares only those profiles, and has only the expectations that apply. It has none if
-    /// an override changed the duration that they assume. It allows the violations that the others expected.
+    /// The text compares only those profiles, and has only the expectations that apply.
+    /// It allows the violations that dropped ones expected.
     ///
     /// # Errors
     /// If only some of the profiles have a setting of `--properties`. A file cannot express that.
@@ -439,22 +446,20 @@ impl Scenario {
         let mut file = self.file().clone();
         let profiles = self.selected();
         file.compare = profiles.iter().map(|it| it.name().into()).collect();
-        let keeps_duration = self.duration() == self.written_duration;
-        let mut allowed = self.file().allow.clone();
-        for (table, expectation) in file.expectations.iter_mut().zip(self.expectations()) {
-            let is_kept = |it: &&Profile| keeps_duration && expectation.applies_to(it);
-            let (kept, dropped): (Vec<_>, Vec<_>) = profiles.iter().partition(is_kept);
-            table.under = kept.iter().map(|it| it.name().into()).collect();
-            if dropped.iter().any(|it| expectation.is_under(it)) {
-                let name = expectation
-                    .allowed_name()
-                    .filter(|it| !allowed.contains(it));
-                allowed.extend(name);
-            }
+        if self.drops_expectations([]) {
+            file.allow = self.allowed_without_expectations();
         }
-        file.expectations.retain(|table| !table.under.is_empty());
-        allowed.retain(|name| CheckNames::of_scenario(&file).check_allowed(name).is_ok());
-        file.allow = allowed;
+        let mut expectations = self.expectations().iter();
+        file.expectations.retain_mut(|table| {
+            let expectation = expectations.next().expect("each table has one");
+            let applying = profiles.iter().filter(|it| expectation.applies_to(it));
+            let under = Vec::from_iter(applying.map(|it| it.name().into()));
+            let is_kept = !under.is_empty();
+            if !expectation.profiles().is_empty() {
+                table.under = under;
+            }
+            is_kept
+        });
         for profile in profiles {
             file.settings = self.file_under(profile).settings;
             if let Ok(merged) = self.with_file(file.clone())
@@ -473,6 +478,25 @@ impl Scenario {
             message,
             Some("choose one with --profile".into()),
         ))
+    }
+
+    /// Returns the key `allow` for a copy without expectations. It adds the violations that they
+    /// expect under the selected profiles.
+    pub fn allowed_without_expectations(&self) -> Vec<String> {
+        let names = CheckNames::of_scenario(self.file());
+        let expected = self
+            .expectations()
+            .iter()
+            .filter(|it| self.selected().iter().any(|profile| it.is_under(profile)))
+            .filter_map(Expectation::allowed_name)
+            .filter(|name| names.check_allowed(name).is_ok());
+        self.file()
+            .allow
+            .iter()
+            .cloned()
+            .chain(expected)
+            .unique()
+            .collect()
     }
 
     /// Returns its title, which is not empty.
@@ -529,7 +553,7 @@ impl Scenario {
     }
 
     /// Whether the scenario expects a violation of this run under `profile`. An expectation counts even if
-    /// it is skipped because the cluster has changed.
+    /// a built-in scenario has dropped it.
     ///
     /// One defect often violates several properties. So a violation also counts as expected if an
     /// expected violation has the same known cause. The exception: the settings allow the expected
@@ -595,14 +619,21 @@ impl ExpectationObserver {
     }
 }
 
-fn load_text(origin: &str, text: &str, inputs: InputFiles) -> Result<Scenario, LoadError> {
-    Input::new(origin, text, inputs).load(Scope::FILE)
+fn load_layer(first: Layer, inputs: InputFiles) -> Result<Scenario, LoadError> {
+    let origin = match first.kind {
+        LayerKind::BuiltIn => Origin::BuiltIn {
+            is_changed: false,
+            compare: None,
+        },
+        _ => Origin::File,
+    };
+    Input::new(first, inputs).load(origin)
 }
 
 impl Input {
-    fn new(origin: &str, text: &str, inputs: InputFiles) -> Self {
+    fn new(first: Layer, inputs: InputFiles) -> Self {
         Input {
-            sources: Sources(vec![Layer::scenario(origin, text)]),
+            sources: Sources(vec![first]),
             built: None,
             inputs,
             selection: Selection::Given(Vec::new()),
@@ -619,15 +650,15 @@ impl Input {
         error
     }
 
-    fn load(self, scope: Scope<'_>) -> Result<Scenario, LoadError> {
+    fn load(self, origin: Origin<'_>) -> Result<Scenario, LoadError> {
         let document = Document::read(&self.sources, SchemaNode::root());
-        self.build(document, scope)
+        self.build(document, origin)
     }
 
     fn build(
         mut self,
         document: Result<Document<ScenarioFile>, Problem>,
-        scope: Scope<'_>,
+        origin: Origin<'_>,
     ) -> Result<Scenario, LoadError> {
         let Document {
             file,
@@ -636,7 +667,7 @@ impl Input {
             properties,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
-        let blueprint = Blueprint::new(file, root, properties, &mut self.inputs, scope);
+        let blueprint = Blueprint::new(file, root, properties, &mut self.inputs, origin);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;
         supported::check_properties(&blueprint).map_err(resolve)?;
@@ -652,7 +683,6 @@ impl Input {
             checked,
             load_notes: notes,
             hidden,
-            written_duration: blueprint.file.duration.0,
             written_compare: blueprint.listed.clone(),
             blueprint: Arc::new(blueprint),
         })

@@ -465,13 +465,22 @@ fn add_short_forms(schema: &mut Schema) {
         names.extend(unquoted.filter(|value| !value.is_f64()).collect::<Vec<_>>());
         schema.remove("type");
     }
-    let default = schema
-        .get("description")
-        .and_then(|text| text.as_str()?.rsplit_once(" Default: `"));
-    if let Some(value) = default.and_then(|(_, literal)| literal.strip_suffix("`.")?.parse().ok()) {
+    let description = schema.get("description").and_then(Value::as_str);
+    if let Some(value) = description.and_then(literal_default) {
         schema.insert("default".into(), value);
     }
     schema.retain(|keyword, _| !keyword.starts_with("x-"));
+}
+
+/// Returns the default at the end of a key's description, if it is one value.
+pub(crate) fn literal_default(description: &str) -> Option<Value> {
+    let (_, literal) = description.rsplit_once("Default:")?;
+    literal
+        .trim()
+        .strip_prefix('`')?
+        .strip_suffix("`.")?
+        .parse()
+        .ok()
 }
 
 /// TOML reads an unquoted `a.b` as the key `b` of a table `a`. Allows these tables, with any content.

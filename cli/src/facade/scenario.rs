@@ -36,6 +36,8 @@ pub struct Scenario {
 impl Scenario {
     /// Reads a built-in scenario (see `isrlab list`), or a scenario file.
     ///
+    /// The expectations of a file apply to every run. A built-in scenario drops its own if an option changes it.
+    ///
     /// # Errors
     /// If it cannot be read, has a mistake, or names a recorded file outside its folder.
     pub fn load(name_or_path: &str) -> Result<Self, Error> {
@@ -126,7 +128,8 @@ impl Scenario {
         self
     }
 
-    /// Sets the number of consecutive seeds; at least 1. The default is 1, or in a sweep the scenario's.
+    /// Sets the number of consecutive seeds; at least 1. The default is 1. In a sweep it is the
+    /// scenario's, or 20 if it has expectations.
     pub fn seeds(mut self, count: u64) -> Self {
         self.seeds = Some(count);
         self

@@ -78,11 +78,7 @@ for (const [subject, args, selector] of [
   ["share group lag", ["share-lag"], "[data-figure=lag] img"],
   ["timestamps", ["timestamps"], "[data-figure=timestamps] img"],
   ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "img[alt*='worst of 3']"],
-  [
-    "a failed expectation",
-    [SCENARIO, "--set", "replica.lag.time.max.ms=30s", "--set", "expectations.scope=every-run"],
-    ".verdict.bad",
-  ],
+  ["a failed check", ["kafka-1211", "--require", "committed-is-kept"], ".verdict.bad"],
 ]) {
   test(`the report shows ${subject}`, async ({ report, open }) => {
     const url = report(["replay", ...args]);

@@ -19,12 +19,10 @@ arrivals = { kind = "constant", interval = "10ms" }
 
 [[expect]]
 that = "50 % <of> \"it\" & more"
-scope = "every-run"
 holds = "records_appended == 1"
 
 [[expect]]
 that = "something is appended"
-scope = "every-run"
 holds = "records_appended >= 1"
 "#;
 

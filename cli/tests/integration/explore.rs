@@ -207,7 +207,13 @@ fn no_request_ends_it() {
     assert!(
         send(b"POST /.none HTTP/1.1\r\nContent-Length: 99999999999999\r\n\r\nx").contains("413")
     );
-    assert!(send(b"POST /.none HTTP/1.1\r\n\r\n").contains("404"));
+    assert!(send(b"POST /.none HTTP/1.1\r\nHost: localhost\r\n\r\n").contains("404"));
+    for request in ["GET /.status", "POST /.runtocompletion"] {
+        for host in ["evil.example", "localhost.evil.example:80", ""] {
+            let request = format!("{request} HTTP/1.1\r\nHost: {host}\r\n\r\n");
+            assert!(send(request.as_bytes()).contains("403"), "{request}");
+        }
+    }
     let started = std::time::Instant::now();
     send(b"GET / HTTP/1.1\r\nHost: loc");
     assert!(
@@ -226,7 +232,7 @@ fn no_request_ends_it() {
     drop(idle);
     let results = (0..200).any(|_| {
         std::thread::sleep(Duration::from_millis(50));
-        send(b"GET /.status HTTP/1.1\r\n\r\n").contains("200")
+        send(b"GET /.status HTTP/1.1\r\nHost: localhost\r\n\r\n").contains("200")
     });
     assert!(results, "it has not recovered after 1000 connections");
 }

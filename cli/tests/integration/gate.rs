@@ -105,7 +105,7 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 
 #[test]
 fn a_cell_that_is_cut_short_does_not_pass() {
-    run("sweep gate.toml --vary duration=15s,120s")
+    run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
         .code(0)
         .out_has("1 of 2 cells pass");
 }
@@ -115,12 +115,10 @@ fn an_exact_count_does_not_pass_before_a_removal() {
     let lab = lab();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 3'\n";
-    for scope in ["", "scope = 'as-written'"] {
-        lab.write("s.toml", lab.read("no-expectation.toml") + rest + scope);
-        run_in(&lab, "replay s.toml --strict --no-files")
-            .code(3)
-            .out_has("cut short");
-    }
+    lab.write("s.toml", lab.read("no-expectation.toml") + rest);
+    run_in(&lab, "replay s.toml --strict --no-files")
+        .code(3)
+        .out_has("cut short");
 }
 
 #[test]
@@ -129,12 +127,10 @@ fn events_do_not_pass_before_a_removal() {
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nof = 'payments-0'\n\
                 events = [{ change = 'isr-shrink', broker = 2, at = [] }]\n";
-    for scope in ["", "scope = 'as-written'"] {
-        lab.write("s.toml", lab.read("no-expectation.toml") + rest + scope);
-        run_in(&lab, "replay s.toml --strict --no-files")
-            .code(3)
-            .out_has("cut short");
-    }
+    lab.write("s.toml", lab.read("no-expectation.toml") + rest);
+    run_in(&lab, "replay s.toml --strict --no-files")
+        .code(3)
+        .out_has("cut short");
 }
 
 #[test]
@@ -167,24 +163,12 @@ fn more_seeds_do_not_hide_a_fault_that_never_happened() {
     lab.write("s.toml", lab.read("no-expectation.toml") + "\n" + fault);
     let run = |options: &str| run_in(&lab, &format!("sweep s.toml --strict --no-files {options}"));
     let missed = (1..=8)
-        .filter(|seed| run(&format!("--seed {seed}")).code == 3)
+        .filter(|seed| run(&format!("--seed {seed} --seeds 1")).code == 3)
         .count();
     assert!((1..8).contains(&missed));
     run("--seeds 8")
         .code(3)
         .out_has(&format!("in {missed} of 8 runs"));
-}
-
-#[test]
-fn an_expectation_about_other_cells_has_not_held() {
-    let lab = lab();
-    let gate = lab.read("gate.toml");
-    lab.write("s.toml", format!("{gate}\nscope = 'as-written'"));
-    run_in(&lab, "replay s.toml --strict --set brokers=4").code(3);
-    run_in(&lab, "sweep s.toml --vary brokers=3,4").out_has("No expectation applies to 1 cell");
-    run_in(&lab, "sweep s.toml --strict --vary brokers=3,4")
-        .code(3)
-        .out_has("1 of 2 cells pass");
 }
 
 #[test]
@@ -249,14 +233,15 @@ fn a_setting_takes_effect_or_is_named() {
     run("replay gate.toml --strict --properties min-isr-3.properties --set min.insync.replicas=2")
         .code(0);
     run(
-        "sweep gate.toml --strict --properties min-isr-3.properties --vary min.insync.replicas=1,2",
+        "sweep gate.toml --seeds 1 --strict --properties min-isr-3.properties --vary min.insync.replicas=1,2",
     )
     .code(0);
 }
 
 #[test]
 fn a_varied_setting_of_a_file_does_not_count_as_used() {
-    let sweep = "sweep gate.toml --duration 1s --vary min.insync.replicas=1,2 --properties";
+    let sweep =
+        "sweep gate.toml --seeds 1 --duration 1s --vary min.insync.replicas=1,2 --properties";
     run(&format!("{sweep} min-isr-3.properties")).err_has("0 of 1 settings are used");
     run(&format!("{sweep} strimzi.yaml")).err_has("topic.payments.min.insync.replicas");
 }
@@ -299,7 +284,7 @@ fn a_limit_applies_to_the_whole_wait() {
 #[test]
 fn a_fault_that_never_happens_is_no_pass() {
     for command in [
-        "sweep gate.toml --duration 9s --vary min.insync.replicas=2,3",
+        "sweep gate.toml --seeds 1 --duration 9s --vary min.insync.replicas=2,3",
         "replay gate.toml --duration 9s",
         "sweep never.toml --seeds 2",
     ] {
@@ -356,7 +341,7 @@ fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
 #[test]
 fn a_sweep_says_if_a_key_made_no_difference() {
     let got = run(
-        "sweep gate.toml --vary min.insync.replicas=1,2 --vary broker.session.timeout.ms=6s,9s",
+        "sweep gate.toml --seeds 1 --vary min.insync.replicas=1,2 --vary broker.session.timeout.ms=6s,9s",
     );
     assert_eq!(
         got.out_has("min.insync.replicas made no difference")
@@ -686,7 +671,7 @@ fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
     lab.write("s.toml", text);
     run_in(
         &lab,
-        "sweep s.toml --vary fault.slow.extra=1s,8s --vary replica.lag.time.max.ms=10s,20s",
+        "sweep s.toml --seeds 1 --vary fault.slow.extra=1s,8s --vary replica.lag.time.max.ms=10s,20s",
     )
     .out_has("1 s pass pass 8 s undecided undecided");
 }

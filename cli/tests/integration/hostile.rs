@@ -111,3 +111,58 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
         .code(0)
         .out_has("</testsuites>");
 }
+
+#[test]
+fn odd_sentences_and_names_are_escaped_in_xml_and_csv() {
+    let (lab, name) = (Lab::new(), "=F(1)\u{fffe}.toml");
+    lab.write(name, include_str!("../gate/odd-names.toml"));
+    lab.run(&["replay", name, "--out", "o", "--junit", "o/j.xml"])
+        .code(0);
+    assert!(lab.read("o/j.xml").contains("a\\uffff"));
+    assert!(lab.read("o/checks.csv").contains(",'=1+1,"));
+    for name in lab.names("o") {
+        let text = lab.read(&format!("o/{name}"));
+        if name.ends_with(".xml") || name.ends_with(".svg") {
+            assert!(!text.contains(['\u{fffe}', '\u{ffff}']), "{name}");
+        } else if name.ends_with(".csv") {
+            let mut fields = text.split([',', '\n', '"']);
+            assert!(!fields.any(|it| it.starts_with('=')), "{name}");
+        }
+    }
+}
+
+#[test]
+fn no_input_becomes_a_workflow_command() {
+    let lab = Lab::new();
+    for name in [
+        "::warning::x.toml",
+        "a\n ::error::x.toml",
+        "##[error]x.toml",
+    ] {
+        lab.write(name, SMALL);
+        for command in ["replay", "validate", "shrink"] {
+            let got = lab.run(&[command, name]);
+            for line in got.out.lines().chain(got.err.lines()) {
+                assert!(
+                    !line.trim_start().starts_with("::") && !line.contains("##["),
+                    "{}",
+                    got.shown()
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_sentence_adds_no_html_to_a_story() {
+    let lab = Lab::new();
+    let expect = "[[expect]]\nthat = '<img src=x> ``` ![a](b)'\nholds = 'records_appended == 0'";
+    lab.write("s.toml", format!("{SMALL}{expect}"));
+    lab.run_line("isrlab shrink s.toml --out o.toml").code(0);
+    let page = lab.read("o.story.md");
+    let (prose, _) = page.split_once("```mermaid").unwrap();
+    assert!(
+        prose.contains("&lt;img") && !prose.contains('<') && !prose.contains("]("),
+        "{page}"
+    );
+}

@@ -49,4 +49,5 @@ mod stories;
 mod sweep;
 mod sweep_output;
 mod trace;
+mod users_file;
 mod verdicts;

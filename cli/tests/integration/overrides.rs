@@ -103,40 +103,6 @@ fn the_manifest_makes_the_folder_again() {
 }
 
 #[test]
-fn a_run_that_is_cut_short_says_so_and_fails_nothing() {
-    let lab = Lab::new();
-    let args = [
-        "replay",
-        "kafka-4485-stall",
-        "--no-files",
-        "--duration",
-        "30s",
-    ];
-    let got = lab
-        .run(&args)
-        .code(0)
-        .out_has("the old rule removes follower 2 at every check");
-    let flat = got.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    let wanted = "it assumes a run of 74.5s, not 30s";
-    assert!(flat.contains(wanted), "{}", got.shown());
-    lab.run(&[&args[..], &["--strict"]].concat()).code(3);
-    // What goes wrong within the time that is left is still wrong.
-    lab.run(
-        &[
-            &args[..],
-            &[
-                "--set",
-                "replica.lag.time.max.ms=5s",
-                "--set",
-                "expectations.scope=every-run",
-            ],
-        ]
-        .concat(),
-    )
-    .code(1);
-}
-
-#[test]
 fn seeds_give_statistics() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);

@@ -108,7 +108,7 @@ fn a_search_continues_with_its_corpus_after_signals() {
     let (lab, whole) = (lab(), uninterrupted(FUZZ));
     let runs_of = |part: usize| {
         let bytes = std::fs::read(lab.path(&format!("out/parts/{part}.json"))).ok()?;
-        serde_json::from_slice::<serde_json::Value>(&bytes).unwrap()["campaign"]["runs"].as_u64()
+        serde_json::from_slice::<serde_json::Value>(&bytes).unwrap()[1]["campaign"]["runs"].as_u64()
     };
     let runs_saved = || (0..2).filter_map(runs_of).sum::<u64>() as usize;
     let signal_after = |name, delay| {
@@ -144,6 +144,19 @@ fn damaged_parts_are_done_again() {
     lab.write("out/parts/3.json", "");
     lab.write("out/summary.csv", "scenario,pro");
     assert_continues(&lab, REPLAY, saved_parts(&lab) - 3, &uninterrupted(REPLAY));
+}
+
+#[test]
+fn a_part_with_a_changed_digit_is_done_again() {
+    for (line, file, from, to) in [
+        (SWEEP, "0.json", "\"duration_ns\":3", "\"duration_ns\":4"),
+        (REPLAY, "timeline-0-1.csv", "00", "01"),
+    ] {
+        let (lab, file) = (lab(), format!("out/parts/{file}"));
+        interrupt(&lab, line, "-KILL", "out");
+        lab.write(&file, lab.read(&file).replacen(from, to, 1));
+        assert_continues(&lab, line, saved_parts(&lab) - 1, &uninterrupted(line));
+    }
 }
 
 #[test]
@@ -198,7 +211,8 @@ fn a_worker_needs_no_files_and_returns_the_local_part() {
         "-INT",
         "out",
     );
-    let local = lab.read("out/parts/2.json");
+    let file = lab.read("out/parts/2.json");
+    let local = file[file.find('{').unwrap()..file.len() - 1].to_owned();
     let mut empty: serde_json::Value = serde_json::from_str(&local).unwrap();
     assert!(empty["records"].as_array_mut().unwrap().pop().is_some());
     let mut command = elsewhere.command(&["worker"]);

@@ -47,3 +47,23 @@ fn a_failed_command_replaces_the_earlier_junit_report() {
         assert_eq!(lab.read("j.xml").contains("<error"), code != 0, "{options}");
     }
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_unwritable_folder_is_an_error_in_a_new_junit_report() {
+    for command in [
+        "replay s.toml",
+        "fuzz s.toml --seeds 1",
+        "check timestamps --max-clock 1",
+    ] {
+        let lab = Lab::new();
+        lab.write("s.toml", SMALL);
+        lab.run_line(&format!("isrlab {command} --out /proc/x --junit new.xml"))
+            .code(3);
+        let junit = lab.read("new.xml");
+        assert!(
+            junit.contains("<error") && junit.contains("/proc/x"),
+            "{junit}"
+        );
+    }
+}

@@ -64,7 +64,7 @@ fn the_server_requires_its_own_host_and_the_secret_path() {
     let server = Server::start(&lab);
     assert_eq!(server.get(&server.path, &server.host), Some(200));
     assert_eq!(server.get("/", &server.host), Some(404));
-    assert_eq!(server.get(&server.path, "example.org"), Some(404));
+    assert_eq!(server.get(&server.path, "example.org"), Some(403));
 }
 
 #[test]

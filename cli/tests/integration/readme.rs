@@ -26,7 +26,13 @@ fn the_commands_of_all_pages_parse() {
 
 #[test]
 fn the_readme_and_the_findings_on_the_isr_work() {
-    let mut reader = Reader::new(&[("isrlab check isr", "--junit survey.xml")]);
+    let mut reader = Reader::new(&[
+        ("isrlab check isr", "--junit survey.xml"),
+        (
+            "isrlab sweep mine.toml --vary broker.session.timeout.ms=6s,9s,12s",
+            "--seeds 2",
+        ),
+    ]);
     reader.follow("README.md");
     reader.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
@@ -79,7 +85,7 @@ fn a_changed_setting_gives_the_full_report() {
         ])
         .out;
     assert!(
-        output.contains("was not tested")
+        output.contains("dropped expectations")
             && unwrapped(&output).contains("behind, and the leader last counted it as caught up")
             && !output.contains("Three healthy brokers"),
         "{output}"
@@ -162,7 +168,7 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
         axes: sweep.axes,
         ..Plan::replay(scenario, "flapping-map")
     };
-    plan.seeds.count = sweep.seeds;
+    plan.seeds.count = sweep.seeds.unwrap();
     let records = parallel(cores(), plan.runs(), |run| {
         let (cell, seed) = plan.run(run);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)

@@ -143,7 +143,7 @@ fn a_check_does_not_touch_a_folder_of_somebody_elses() {
 #[test]
 fn the_page_of_a_sweep_has_the_failure_and_its_command() {
     let lab = Lab::new();
-    let expect = "[[expect]]\nthat = 'few records'\nscope = 'every-run'\nholds = 'records_appended <= 100'\n";
+    let expect = "[[expect]]\nthat = 'few records'\nholds = 'records_appended <= 100'\n";
     lab.write("small.toml", format!("{SMALL}{expect}"));
     let vary = "producer.p.record.bytes=100,200";
     lab.run(&[

@@ -3,10 +3,10 @@
 use crate::common::{Lab, SMALL, total};
 
 /// A folder with `s.toml`, whose only expectation fails wherever it applies.
-fn lab(top: &str, expect: &str) -> Lab {
+fn lab(expect: &str) -> Lab {
     let lab = Lab::new();
     let wrong = "[[expect]]\nthat = 'nothing is appended'\nholds = 'records_appended == 0'";
-    lab.write("s.toml", format!("{top}\n{SMALL}\n{wrong}\n{expect}\n"));
+    lab.write("s.toml", format!("{SMALL}\n{wrong}\n{expect}\n"));
     lab
 }
 
@@ -14,62 +14,24 @@ const WHAT_IFS: [&str; 5] = [
     "replay s.toml --no-files --profile kafka-3.9",
     "replay s.toml --no-files --set compare=kafka-3.9",
     "replay s.toml --no-files --set replica.lag.time.max.ms=7s",
-    "sweep s.toml --vary replica.lag.time.max.ms=6s,7s",
-    "sweep s.toml --vary replica.lag.time.max.ms=7s,10s --profile kafka-3.9",
+    "sweep s.toml --seeds 1 --vary replica.lag.time.max.ms=6s,7s",
+    "sweep s.toml --seeds 1 --vary replica.lag.time.max.ms=7s,10s --profile kafka-3.9",
 ];
 
 #[test]
-fn an_expectation_applies_to_every_run_by_default() {
+fn an_expectation_applies_to_every_run() {
     for command in WHAT_IFS {
-        lab("", "").run_line(&format!("isrlab {command}")).code(1);
+        lab("").run_line(&format!("isrlab {command}")).code(1);
     }
-}
-
-#[test]
-fn an_expectation_as_written_is_skipped_in_a_what_if() {
-    let lab = lab("expectations.scope = 'as-written'", "");
-    for command in WHAT_IFS {
-        let got = lab
-            .run_line(&format!("isrlab {command} --junit s.xml"))
-            .code(0);
-        got.out_has("\"nothing is appended\" was not tested");
-        assert!(lab.read("s.xml").contains("<skipped"), "{command}");
-        let json = lab
-            .run_line(&format!("isrlab {command} --strict --format json"))
-            .code(3)
-            .json();
-        assert_eq!(
-            total(&json, "nothing is appended")["check"]["status"],
-            "not-tested",
-            "{command}"
-        );
-    }
-    lab.run_line("isrlab replay s.toml --no-files --duration 2s --set seed=4")
-        .code(1);
-    lab.run_line("isrlab sweep s.toml --vary replica.lag.time.max.ms=7s,10s")
-        .code(1);
 }
 
 #[test]
 fn another_compare_does_not_drop_an_expectation_silently() {
     let command = "isrlab replay s.toml --no-files --strict --set compare=kafka-3.9";
-    lab("", "under = 'post-4485'")
+    lab("under = 'post-4485'")
         .run_line(command)
         .code(3)
         .out_has("no run uses post-4485");
-}
-
-#[test]
-fn the_library_has_an_explicit_scope() {
-    for entry in isrlab_scenarios::library() {
-        assert!(
-            entry
-                .text
-                .contains("\nexpectations.scope = \"as-written\"\n"),
-            "{}",
-            entry.name
-        );
-    }
 }
 
 #[test]

@@ -5,8 +5,8 @@
 
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
-    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, ExpectedEvents, Link,
-    PartitionChange, Producer, ScenarioFile, Settings, Topic, TopicStart,
+    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Link, PartitionChange,
+    Producer, ScenarioFile, Settings, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::StateQuantity;
@@ -78,7 +78,6 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         duration: micros(end),
         sample_every: Some(micros(sample_every)),
         compare: vec![profile.name().into()],
-        expectations_scope: Some(ExpectationScope::AsWritten),
         settings: Some(
             Settings::default()
                 .with(
@@ -131,6 +130,10 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         ..ScenarioFile::default()
     };
     add_definitions(&mut file, witness, &profile);
+    // Another profile may avoid the counterexample, and that is no failure.
+    for table in &mut file.expectations {
+        table.under.clone_from(&file.compare);
+    }
     let mut document = file
         .to_document()
         .map_err(|error| ReplayError::Simulation(error.into()))?;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use kuva::backend::svg::SvgBackend;
 use kuva::plot::legend::{LegendEntry, LegendShape};
@@ -125,7 +126,7 @@ impl Figure {
         };
         let svg = SvgBackend::new().with_pretty(true).render_scene(&scene);
         // These attributes have no effect.
-        let svg = svg
+        let svg = escape(&svg)
             .replace(r#" stroke="none" stroke-width="0""#, "")
             .replace(r#" fill-opacity="1""#, "");
         let stretch = if is_strip {

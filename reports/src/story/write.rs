@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use isrlab_runner::RunError;
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::shrink::Shrunk;
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{Scenario, markdown};
 
 use super::Story;
 
@@ -51,11 +51,11 @@ pub fn write_shrunk(
         shrunk.scenario.file().clone()
     };
     let page = format!(
-        "# {}\n\n{}\n```mermaid\n{}```\n\n```toml\n{}```\n",
-        story.headline,
-        story.text(),
-        story.diagram,
-        file.to_toml().map_err(RunError::refused)?
+        "# {}\n\n{}\n{}\n{}",
+        markdown::text(&story.headline),
+        markdown::text(&story.text()),
+        markdown::code_block("mermaid", &story.diagram),
+        markdown::code_block("toml", &file.to_toml().map_err(RunError::refused)?)
     );
     file.about = Some(story.text());
     let files = ShrunkFiles {

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::format::{Millis, Place, Table, columns, doc, schema};
+use super::format::{Millis, Place, Table, columns, doc, schema, text_field};
 
 /// One row is one change of a partition, a broker or a fault. The fields of [the events](#events)
 /// are further columns.
@@ -119,7 +119,7 @@ fn values(fields: &Value) -> Vec<String> {
 pub(crate) fn text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => text.clone(),
+        Value::String(text) => text_field(text),
         Value::Array(items) => items.iter().map(text).join(";"),
         Value::Object(fields) => fields
             .iter()

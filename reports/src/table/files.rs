@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use isrlab_kafka::logs::Logs;
-use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, open_member};
+use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, checksum, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
 use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::cluster::{Event, Interest, Observer};
@@ -109,13 +109,11 @@ impl EventFiles<'_> {
             for (table, file) in rows.files {
                 let path = file.path.clone();
                 file.into_file()?.commit()?;
-                let bytes = path
-                    .metadata()
-                    .map_err(|source| failed(&path, source))?
-                    .len();
+                let crc = checksum(&path)?
+                    .ok_or_else(|| failed(&path, io::ErrorKind::NotFound.into()))?;
                 run.record
                     .files
-                    .push((part_name(&table, cell.number, seed), bytes));
+                    .push((part_name(&table, cell.number, seed), crc));
             }
         }
         error.into_inner().map_or(Ok(run), Err)

@@ -71,6 +71,18 @@ pub(crate) fn writer<W: Write>(target: W) -> csv::Writer<W> {
         .from_writer(target)
 }
 
+/// Returns the field for a text of the user. An apostrophe keeps a spreadsheet from running it as a formula.
+///
+/// A number or a name may begin with a sign, because it cannot call a function.
+pub(crate) fn text_field(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "+-._".contains(c);
+    if text.trim_start().starts_with(['=', '+', '-', '@']) && !text.chars().all(is_plain) {
+        format!("'{text}")
+    } else {
+        text.to_owned()
+    }
+}
+
 // Rows flatten it only in their schema, because `csv` flattens structs itself and rejects `serde(flatten)`.
 #[derive(Clone, Copy, Serialize, JsonSchema)]
 pub(crate) struct Place<'a> {
@@ -135,6 +147,16 @@ mod tests {
             String::from_utf8(rows.into_inner().unwrap()).unwrap(),
             "plain,\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",日本,\r\n"
         );
+    }
+
+    #[test]
+    fn only_formulas_get_an_apostrophe() {
+        for formula in ["=1+1", "\t=A1", "@SUM(A1)", "-1+cmd|' /C calc'!A0", "+F(1)"] {
+            assert_eq!(text_field(formula), format!("'{formula}"));
+        }
+        for plain in ["-1.5", "-1s", "a=b", ""] {
+            assert_eq!(text_field(plain), plain);
+        }
     }
 
     #[test]

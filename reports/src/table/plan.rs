@@ -5,6 +5,8 @@ use isrlab_runner::folder::CommandKind;
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::METRICS;
 
+use super::format::text_field;
+
 /// Returns the leading columns of every table, which identify the run or the cell of a sweep.
 pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<&str> {
     (sweep.map(|_| "cell").into_iter())
@@ -17,10 +19,10 @@ pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<&s
 /// Returns the values of the [`identity_columns`] of a run, a cell, or the whole command.
 pub(crate) fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
     let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
-        cell.map_or("", |_| text).to_owned()
+        text_field(cell.map_or("", |_| text))
     });
     let mut fields = vec![
-        plan.scenario.name().to_owned(),
+        text_field(plan.scenario.name()),
         of_cell(plan.profile(number).name()),
     ];
     fields.extend(seed.map(|seed| seed.to_string()));

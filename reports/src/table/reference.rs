@@ -17,6 +17,7 @@ const INTRODUCTION: &str = "\
 
 `isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv` and `cells.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
+A text that a spreadsheet would run as a formula gets an apostrophe before it.
 
 Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds each varied key and `cell`.
 A *cell* is one profile with one value of each varied key.

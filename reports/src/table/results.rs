@@ -6,7 +6,7 @@ use isrlab_sim::cluster::{METRICS, MetricValue};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::format::{Digits, Millis, Table};
+use super::format::{Digits, Millis, Table, text_field};
 use crate::wording::{evidence, unit};
 
 /// One row is one run. The [metrics](#metrics) that apply to the scenario are further columns.
@@ -57,7 +57,7 @@ pub(crate) struct CheckRow<'a> {
     #[schemars(with = "String")]
     kind: CheckKind,
     /// The name of the subject, or a sentence.
-    name: &'a str,
+    name: String,
     /// The result of the worst run: `not-tested`, `held`, `allowed` or `violated`.
     #[schemars(with = "String")]
     status: Status,
@@ -67,7 +67,7 @@ pub(crate) struct CheckRow<'a> {
     outcome: Outcome,
     /// Runs with this status.
     runs: u64,
-    /// The first of these runs. The next columns describe it.
+    /// The first of these runs, or the one closest to a limit that held. The next columns describe it.
     seed: Option<u64>,
     /// The cause of a violated property, or `unknown`.
     cause: &'a str,
@@ -81,7 +81,7 @@ pub(crate) struct CheckRow<'a> {
     /// The values or the reason behind the status.
     evidence: String,
     /// Where the expectation or setting is written, as `file:line`.
-    place: &'a str,
+    place: String,
     /// The command that shows the violation.
     command: &'a str,
 }
@@ -91,7 +91,7 @@ impl<'a> CheckRow<'a> {
         let (check, violation) = (&total.check, total.check.violation.as_deref());
         CheckRow {
             kind: check.kind,
-            name: &check.name,
+            name: text_field(&check.name),
             status: check.status,
             outcome: total.outcome,
             runs: total.runs,
@@ -100,8 +100,8 @@ impl<'a> CheckRow<'a> {
             allowed_by: violation.and_then(|it| it.allowed_by.as_deref()),
             time_ms: violation.map(|it| Millis(it.at_ns)),
             records: violation.map(|it| it.records),
-            evidence: evidence(check),
-            place: &check.place,
+            evidence: text_field(&evidence(check)),
+            place: text_field(&check.place),
             command: &total.command,
         }
     }

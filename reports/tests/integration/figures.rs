@@ -199,7 +199,7 @@ fn the_timestamps_equal_their_table() {
 
 #[test]
 fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
-    let expect = "[[expect]]\nthat = 'few'\nscope = 'every-run'\nholds = 'records_appended <= 400'";
+    let expect = "[[expect]]\nthat = 'few'\nholds = 'records_appended <= 400'";
     let plan = plan_of(
         &format!("{}{expect}", crate::common::DEMO),
         "demo",
@@ -325,7 +325,7 @@ fn the_utilisation_equals_its_table() {
 fn a_dense_sweep_shows_its_violations_and_counts_what_it_omits() {
     let text = "title = 't'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 'a'\nreplicas = [1]\n\
         [[producer]]\nname = 'p'\narrivals = { kind = 'constant', rate = '1/s' }\n\
-        [[expect]]\nthat = 'few'\nscope = 'every-run'\nholds = 'records_appended <= 400'";
+        [[expect]]\nthat = 'few'\nholds = 'records_appended <= 400'";
     let rates = (1..=130).map(|it| format!("{}/s", 5 * it)).join(",");
     let rates = format!("producer.p.arrivals.rate={rates}");
     let plan = plan_of(text, "demo", &["post-4485"], 1);

@@ -29,7 +29,6 @@ latency = { kind = "log-normal", median = "5ms", sigma = 0.5 }
 
 [[expect]]
 that = "something is appended"
-scope = "every-run"
 holds = "records_appended >= 1"
 "#;
 
@@ -127,14 +126,15 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
 
 #[test]
 fn an_expectation_that_applies_to_no_cell_does_not_pass_strict() {
-    let mut plan = plan(&TEXT.replace("every-run", "as-written"), &VARY[1..], 1);
+    let mut plan = plan(&format!("{TEXT}under = 'post-4485'"), &VARY[1..], 1);
+    plan.profiles.truncate(1);
     let report = run(&plan);
     let check = &report.checks(CheckKind::Expectation)[0].check;
     assert_eq!(
         (check.status, &*check.place),
         (Status::NotTested, "t.toml:19")
     );
-    assert_has(&report.document.text(), &["as written"]);
+    assert_has(&report.document.text(), &["no run uses post-4485"]);
     assert_eq!(report.exit_code(), ExitCode::Held);
     plan.strict = true;
     assert_eq!(run(&plan).exit_code(), ExitCode::Inconclusive);

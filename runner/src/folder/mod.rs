@@ -3,7 +3,7 @@
 mod atomic_file;
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::path::{Component, Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
@@ -292,6 +292,25 @@ pub fn open_member(path: &Path) -> Result<Option<File>, RunError> {
         Ok(_) => File::open(path)
             .map(Some)
             .map_err(|source| RunError::io("open", path, source)),
+    }
+}
+
+/// Returns the CRC-32 of a file in a result folder; `None` if it does not exist.
+///
+/// # Errors
+/// If it is not a regular file, or cannot be read.
+pub fn checksum(path: &Path) -> Result<Option<u32>, RunError> {
+    let Some(mut file) = open_member(path)? else {
+        return Ok(None);
+    };
+    let mut hasher = crc32fast::Hasher::new();
+    let mut buffer = vec![0; 64 * 1024];
+    loop {
+        match file.read(&mut buffer) {
+            Ok(0) => return Ok(Some(hasher.finalize())),
+            Ok(length) => hasher.update(&buffer[..length]),
+            Err(source) => return Err(RunError::io("read", path, source)),
+        }
     }
 }
 

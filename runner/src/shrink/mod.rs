@@ -217,7 +217,6 @@ fn prepare(
         Expect {
             under: Vec::new(),
             given: table.given.filter(|_| expectation.is_conditional()),
-            scope: None,
             holds: clause.map(str::to_owned).or(table.holds),
             ..table
         }
@@ -241,7 +240,6 @@ fn prepare(
     file.retain_invariants(|name| name == finding.property);
     file.summary = None;
     file.about = None;
-    file.expectations_scope = None;
     file.sweep = None;
     file.fuzz = None;
     file.allow.clear();

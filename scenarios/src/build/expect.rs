@@ -20,31 +20,37 @@ use crate::expect::{
     Subject,
 };
 use crate::expression::parse;
-use crate::file::{Duration, Expect, ExpectationScope, PartitionChange, ScenarioFile};
+use crate::file::{Duration, Expect, PartitionChange, ScenarioFile};
 use crate::suggest::{did_you_mean, excerpt, quoted_list};
 
-/// The run that a scenario is loaded for. It decides which expectations apply.
+/// Where a scenario comes from. It decides which expectations apply.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Scope<'a> {
-    /// Whether the cluster is the same as in the file.
-    pub as_written: bool,
-    /// The profiles that the file itself compares; `None` while it is loaded without overrides.
-    pub compare: Option<&'a [Profile]>,
+pub(crate) enum Origin<'a> {
+    /// The expectations of a file apply to every run.
+    File,
+    /// Those of a built-in scenario describe only its own runs.
+    BuiltIn {
+        /// Whether overrides have changed the runs.
+        is_changed: bool,
+        /// The profiles that it compares without overrides; `None` while it is first loaded.
+        compare: Option<&'a [Profile]>,
+    },
 }
 
-impl Scope<'_> {
-    /// A replay of the file without overrides.
-    pub(crate) const FILE: Self = Scope {
-        as_written: true,
-        compare: None,
+pub(super) fn build(
+    blueprint: &Blueprint,
+    origin: Origin<'_>,
+) -> Result<Vec<Expectation>, Problem> {
+    let (is_dropped, default_under) = match origin {
+        Origin::File => (false, None),
+        Origin::BuiltIn {
+            is_changed,
+            compare,
+        } => (
+            is_changed,
+            Some(compare.unwrap_or(&blueprint.listed).to_vec()),
+        ),
     };
-}
-
-pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expectation>, Problem> {
-    let default_scope = blueprint.file.expectations_scope;
-    let as_written = Some(ExpectationScope::AsWritten);
-    let default_under =
-        (default_scope == as_written).then(|| scope.compare.unwrap_or(&blueprint.listed).to_vec());
     let tables = blueprint.root.zip("expect", &blueprint.file.expectations);
     let expectations = tables.enumerate().map(|(index, (table, at))| {
         if table.that.trim().contains(['\n', '\r']) {
@@ -55,14 +61,11 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
             table,
             at,
         };
-        let is_as_written = table.scope.or(default_scope) == as_written;
-        let in_scope = scope.as_written || !is_as_written;
         Ok(Expectation {
             index,
             sentence: table.that.clone(),
             under: builder.under()?.or_else(|| default_under.clone()),
-            is_as_written,
-            in_scope,
+            is_dropped,
             given: table
                 .given
                 .as_ref()
@@ -70,7 +73,7 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
                 .transpose()?,
             subject: table.of.clone(),
             check: match builder.check() {
-                Err(_) if !in_scope => Check::OutOfScope,
+                Err(_) if is_dropped => Check::Dropped,
                 check => check?,
             },
             span: at.span,
@@ -178,7 +181,7 @@ impl CheckBuilder<'_> {
 
     /// Refuses the keys of other types of check. The first allowed key chose the type.
     fn allow_only(&self, allowed: &[&str]) -> Result<(), Problem> {
-        let allowed = [allowed, &["that", "under", "scope", "given"]].concat();
+        let allowed = [allowed, &["that", "under", "given"]].concat();
         match self
             .at
             .keys()

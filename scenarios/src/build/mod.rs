@@ -27,7 +27,7 @@ mod topics;
 
 use std::collections::{BTreeSet, HashSet};
 
-pub(crate) use expect::Scope;
+pub(crate) use expect::Origin;
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::spec::{
     BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TopicSpec,
@@ -95,7 +95,7 @@ impl Blueprint {
         root: Location,
         properties: Vec<String>,
         inputs: &mut InputFiles,
-        scope: Scope<'_>,
+        origin: Origin<'_>,
     ) -> Result<Self, Problem> {
         mirror::grow_targets(&mut file);
         // Each step may refer to the results of the steps before it.
@@ -142,7 +142,7 @@ impl Blueprint {
             .cloned()
             .chain(this.unlisted_rules())
             .collect();
-        this.expectations = expect::build(&this, scope)?;
+        this.expectations = expect::build(&this, origin)?;
         this.sample_every = this.limited_sample_interval()?;
         this.lag.partition_interval = this.sample_every;
         Ok(this)
@@ -252,7 +252,7 @@ impl Blueprint {
         let partitions = self.partition_count() as u64;
         let samples_max = SAMPLES_MAX / partitions;
         let checks_state = self.expectations.iter().any(|expectation| {
-            expectation.in_scope
+            !expectation.is_dropped
                 && matches!(
                     expectation.check,
                     Check::Sample(_) | Check::ViolatesAt { .. }

@@ -22,6 +22,6 @@ pub(super) fn build(table: &Sweep, at: &Location) -> Result<SweepSpec, Problem> 
     }
     Ok(SweepSpec {
         axes,
-        seeds: table.seeds.unwrap_or(1).into(),
+        seeds: table.seeds.map(u64::from),
     })
 }

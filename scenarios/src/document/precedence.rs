@@ -1,8 +1,7 @@
 //! Decides between an overridden default and a more specific value, such as a topic's.
 //!
-//! The specific values of a library scenario yield to any override, and those of `--properties` to
-//! `--set` and `--vary`. All others stay, and hide the override. Only the text decides whether a
-//! scenario is from the library, so a run can be repeated from a copy of its file.
+//! The specific values of a built-in scenario that is run by name yield to any override, and those
+//! of `--properties` to `--set` and `--vary`. All others stay, and hide the override.
 
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -11,7 +10,6 @@ use super::join_dotted_keys;
 use super::overrides::{as_table, named_tables};
 use crate::diagnostic::Problem;
 use crate::layer::LayerKind;
-use crate::library::library;
 use crate::properties::UnusedSetting;
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
@@ -25,6 +23,9 @@ const DEFAULTS: [(&str, &[&str]); 5] = [
     ("link.producer", &["link", "mirror"]),
     ("link.rack", &["link"]),
 ];
+
+/// The sections that have a table for everything that takes a default. A broker or link needs none.
+const COMPLETE_SECTIONS: [&str; 3] = ["settings", "topic", "share-group"];
 
 /// Whether the link `name` takes values from `defaults`.
 fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
@@ -110,10 +111,7 @@ impl<'a> Overridden<'a> {
         let two_way = two_way_key(self.key.get_ref());
         let yields = |own| match sources.layer(own).kind {
             // A mirror has no key for one direction, so it must keep its value for both.
-            LayerKind::File if section == "mirror" && two_way.is_some() => false,
-            LayerKind::File => library()
-                .iter()
-                .any(|it| it.text == sources.layer(own).text()),
+            LayerKind::BuiltIn => section != "mirror" || two_way.is_none(),
             LayerKind::Property => sources.layer(self.span).kind > LayerKind::Property,
             _ => false,
         };
@@ -143,7 +141,10 @@ impl<'a> Overridden<'a> {
     }
 }
 
-/// Adds a note for each hidden override, and returns those that the scenario's file hides.
+/// Adds a note for each hidden override, and returns those that count as unused.
+///
+/// A value of the same or a later kind of layer is a deliberate exception to the override. It
+/// counts only if it leaves a value of `--set` or `--vary` nothing to apply to.
 pub(super) fn resolve(
     root: &mut DeTable<'_>,
     sources: &Sources,
@@ -155,19 +156,26 @@ pub(super) fn resolve(
         for default in overridden {
             let setting = format!("{defaults}.{}", default.key.get_ref());
             let setting = setting.trim_start_matches("settings.");
+            let layer = sources.layer(default.span);
             for section in sections {
-                for (path, table) in inheriting_tables(root, section, defaults)? {
-                    for (key, own) in default.apply_to(table, section, sources) {
+                let tables = inheriting_tables(root, section, defaults)?.into_iter();
+                let tables = Vec::from_iter(
+                    tables.map(|(path, table)| (path, default.apply_to(table, section, sources))),
+                );
+                let is_void = layer.kind >= LayerKind::Set
+                    && COMPLETE_SECTIONS.contains(section)
+                    && tables.iter().all(|(_, hiding)| !hiding.is_empty());
+                for (path, hiding) in tables {
+                    for (key, own) in hiding {
                         let reason = format!("does not apply to {path}, which has its own {key}");
                         notes.push(format!(
                             "{setting} {reason} = {}",
                             excerpt(sources.text_of(own))
                         ));
-                        if !own.is_override() {
-                            let place = &sources.layer(default.span).place;
+                        if is_void || sources.layer(own).kind < layer.kind {
                             hidden.push(UnusedSetting::new(
                                 setting,
-                                place,
+                                &layer.place,
                                 &format!("it {reason}"),
                             ));
                         }

@@ -10,6 +10,7 @@ use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use itertools::Itertools;
 
+use super::margin::{Margin, margins};
 use super::{Condition, Status, failure, never_happened};
 
 /// A name in `given`, or in `holds` without `at`.
@@ -66,6 +67,12 @@ impl Condition<RunQuantity> {
     /// Whether it is false for the values that count.
     pub(super) fn is_false(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, counted) == Interval::FALSE
+    }
+
+    /// Returns the distances from its limits, the smallest first.
+    pub(super) fn margins(&self, summary: &RunSummary) -> Vec<Margin> {
+        let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
+        margins(&self.expression, &read)
     }
 
     /// Whether it is false in every run that loses no record.

@@ -1,6 +1,7 @@
 //! Expectations: the checks of `[[expect]]` tables, and their verdicts.
 
 mod events;
+mod margin;
 mod metrics;
 mod observer;
 mod sample;
@@ -13,7 +14,7 @@ use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Operator};
-use itertools::Itertools;
+pub use margin::Margin;
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
 pub(crate) use sample::{SampleCheck, SampleQuantity, Subject};
@@ -28,10 +29,8 @@ pub struct Expectation {
     pub(crate) sentence: String,
     /// The profiles that it applies to; `None` for every profile.
     pub(crate) under: Option<Vec<Profile>>,
-    /// Whether it applies only to the cluster as written in the file.
-    pub(crate) is_as_written: bool,
-    /// False if it is about the cluster as written, and overrides have changed that.
-    pub(crate) in_scope: bool,
+    /// Whether it belongs to a built-in scenario that overrides have changed.
+    pub(crate) is_dropped: bool,
     pub(crate) given: Option<Condition<RunQuantity>>,
     /// The value of `of`.
     pub(crate) subject: Option<String>,
@@ -41,8 +40,8 @@ pub struct Expectation {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Check {
-    /// The expectation is about another cluster, and is not valid in this one.
-    OutOfScope,
+    /// The expectation is dropped, and is not valid in the changed cluster.
+    Dropped,
     Metrics {
         condition: Condition<RunQuantity>,
         /// The index of a topic; `None` for the whole cluster.
@@ -114,6 +113,8 @@ pub struct Verdict {
     pub status: Status,
     /// The observed values with their units, or the reason why it was not tested.
     pub evidence: String,
+    /// If it held: the distances from its limits, the smallest first.
+    pub margins: Vec<Margin>,
 }
 
 /// A finished run.
@@ -171,8 +172,7 @@ impl Expectation {
         (low.is_finite() || high.is_finite()).then_some((low, high))
     }
 
-    /// Whether it needs the scenario's own faults: it is about the file as written, names a fault,
-    /// or describes the course of the run.
+    /// Whether it needs the scenario's own faults: it names a fault, or describes the course of the run.
     pub fn needs_own_faults(&self) -> bool {
         let describes_course = match &self.check {
             Check::Metrics { .. } => false,
@@ -180,7 +180,7 @@ impl Expectation {
             _ => true,
         };
         let mut given = self.given.iter().flat_map(|it| it.expression.quantities());
-        self.is_as_written || given.any(|it| it.metric().is_none()) || describes_course
+        given.any(|it| it.metric().is_none()) || describes_course
     }
 
     /// Whether `given` reads a metric. Only then can it excuse a failure.
@@ -196,20 +196,12 @@ impl Expectation {
         matches!(self.check, Check::Metrics { .. }).then_some(clause)
     }
 
-    /// Explains why it applies to none of the runs under `profiles`, as a clause.
-    pub fn skip_reason(&self, profiles: &[Profile]) -> String {
-        match &self.under {
-            Some(under) if !profiles.iter().any(|profile| self.is_under(profile)) => {
-                format!(
-                    "no run uses {}",
-                    under.iter().map(Profile::name).join(" or ")
-                )
-            }
-            _ => "no run has the cluster as written in the scenario file".to_owned(),
-        }
+    /// Returns the profiles in `under`; none if it is about every profile.
+    pub fn profiles(&self) -> &[Profile] {
+        self.under.as_deref().unwrap_or_default()
     }
 
-    /// Whether `under` includes the profile. Unlike [`Expectation::applies_to`], this ignores `scope`.
+    /// Whether `under` includes the profile, even if the expectation is dropped.
     pub fn is_under(&self, profile: &Profile) -> bool {
         self.under
             .as_ref()
@@ -218,7 +210,7 @@ impl Expectation {
 
     /// Whether it must hold in this replay or sweep cell under the profile.
     pub fn applies_to(&self, profile: &Profile) -> bool {
-        self.in_scope && self.is_under(profile)
+        !self.is_dropped && self.is_under(profile)
     }
 
     /// Returns the name with which the key `allow` excuses the violation that it expects.
@@ -282,6 +274,23 @@ impl Expectation {
                 Some(subject) => format!("{subject}: {evidence}"),
                 None => evidence,
             },
+            margins: match status {
+                Status::Held => self.margins(run),
+                _ => Vec::new(),
+            },
+        }
+    }
+
+    fn margins(&self, Run { summary, observer }: Run<'_>) -> Vec<Margin> {
+        match &self.check {
+            Check::Metrics { condition, topic } => {
+                let of_topic = topic.map(|topic| summary.for_topic(topic));
+                condition.margins(of_topic.as_ref().unwrap_or(summary))
+            }
+            _ => observer
+                .samples
+                .get(&self.index)
+                .map_or(Vec::new(), |it| it.margins.clone()),
         }
     }
 
@@ -317,11 +326,14 @@ impl Expectation {
                 (Status::NotTested, format!("the run ended before {at}"))
             }
             Check::Sample(SampleCheck { at, condition, .. }) => {
-                let found = observer.samples.get(&self.index).cloned();
+                let found = observer
+                    .samples
+                    .get(&self.index)
+                    .map(|it| it.result.clone());
                 let wanted = format!("{} at {at}", condition.text);
                 found.unwrap_or_else(|| failure("no sample", &wanted))
             }
-            Check::Events(_) | Check::OutOfScope => match observer.events.get(&self.index) {
+            Check::Events(_) | Check::Dropped => match observer.events.get(&self.index) {
                 Some(check) => check.evaluate(),
                 None => (Status::Violated, "the run was not observed".to_owned()),
             },

@@ -6,7 +6,8 @@ use isrlab_sim::cluster::{Event, Observer};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::Profile;
 
-use super::{Check, EventCheck, Expectation, SampleCheck, Status};
+use super::sample::SampleResult;
+use super::{Check, EventCheck, Expectation, SampleCheck};
 
 /// Collects the data for a scenario's expectations during one run. Its memory does not grow with the
 /// run: it keeps the expected number of events and a few more.
@@ -17,7 +18,7 @@ pub struct ExpectationObserver {
     /// By the index of the expectation.
     pub(super) events: BTreeMap<usize, EventCheck>,
     /// The results of [`SampleCheck::evaluate`], by the index of the expectation.
-    pub(super) samples: BTreeMap<usize, (Status, String)>,
+    pub(super) samples: BTreeMap<usize, SampleResult>,
     due: BTreeMap<SimTime, Vec<(usize, SampleCheck)>>,
 }
 

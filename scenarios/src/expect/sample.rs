@@ -9,6 +9,7 @@ use isrlab_sim::protocol::expression::{Quantity, Unit};
 use itertools::Itertools;
 
 use self::SampleQuantity::*;
+use super::margin::{Margin, margins};
 use super::{Condition, Status, failure};
 
 isrlab_sim::protocol::quantities! {
@@ -117,10 +118,17 @@ pub(crate) struct SampleCheck {
     pub condition: Condition<Sampled>,
 }
 
+#[derive(Clone, Debug)]
+pub(super) struct SampleResult {
+    /// The status and the evidence.
+    pub result: (Status, String),
+    pub margins: Vec<Margin>,
+}
+
 impl SampleCheck {
     /// The condition holds only if it is known to be true. Returns `None`
     /// unless the event is a sample of the subject.
-    pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<(Status, String)> {
+    pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<SampleResult> {
         let read: &dyn Fn(Sampled) -> Option<i64> = match (event, &self.subject) {
             (Event::Sample(sample), Subject::Partition { index, .. })
                 if sample.partition == *index =>
@@ -142,11 +150,16 @@ impl SampleCheck {
         let values = expression.quantities().map(describe).unique().join(", ");
         let range = |it| read(it).map_or(Interval::UNKNOWN, Interval::exactly);
         let fails = |part: &_| Interval::of(part, &range) != Interval::TRUE;
-        if !fails(expression) {
-            return Some((Status::Held, values));
-        }
-        let wanted = format!("{} at {}", self.condition.failed_clause(fails), self.at);
-        Some(failure(&values, &wanted))
+        let result = if fails(expression) {
+            let wanted = format!("{} at {}", self.condition.failed_clause(fails), self.at);
+            failure(&values, &wanted)
+        } else {
+            (Status::Held, values)
+        };
+        Some(SampleResult {
+            result,
+            margins: margins(expression, &range),
+        })
     }
 }
 

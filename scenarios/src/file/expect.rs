@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Duration, ExpectationScope, ProfileName};
+use super::{Duration, ProfileName};
 
 /// A check of a run's results. It has exactly one of `holds`, `events` and `violates`.
 /// [Verdicts](verdicts.md#expectations) has an example, and says when it is not
@@ -14,14 +14,11 @@ use super::{Duration, ExpectationScope, ProfileName};
 pub struct Expect {
     /// The expectation as one sentence.
     pub that: String,
-    /// The profiles under which it must hold. All of them must be in `compare`. Default: set by
-    /// `expectations.scope`.
+    /// The profiles under which it must hold. All of them must be in `compare`. Default: every
+    /// profile that runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub under: Vec<ProfileName>,
-    /// Whether it also applies to a cluster that `--set` or a sweep has changed. Default:
-    /// `expectations.scope`.
-    pub scope: Option<ExpectationScope>,
     /// A premise on faults or metrics, such as `fault("a")`.
     ///
     /// If it is false, the result is "not tested". One that names only faults does not excuse a

@@ -47,8 +47,8 @@ pub use expect::*;
 pub use fault::*;
 pub use fuzz::*;
 use indexmap::IndexMap;
+use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Profile, named_enum};
 pub use link::*;
 pub use mirror::*;
 pub use producer::*;
@@ -92,13 +92,6 @@ pub struct ScenarioFile {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub compare: Vec<ProfileName>,
-    /// With `as-written`, expectations are skipped if `--profile`, `--set` or a sweep changes the
-    /// cluster.
-    ///
-    /// Another `seed`, `sample.every` or `duration` is not a change. An expectation's `under` and
-    /// `scope` take precedence. Default: `"every-run"`.
-    #[serde(rename = "expectations.scope")]
-    pub expectations_scope: Option<ExpectationScope>,
     /// Violations that do not fail a run, as with [`--allow`](verdicts.md#require-and-allow):
     /// causes, properties, or `PROPERTY:CAUSE`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -245,16 +238,6 @@ impl ScenarioFile {
     }
 }
 
-named_enum! {
-    /// The runs that an expectation applies to by default.
-    pub enum ExpectationScope: "scope" {
-        /// Also the runs whose cluster `--set` or a sweep has changed.
-        EveryRun = "every-run",
-        /// Only the runs whose cluster is the same as in the file.
-        AsWritten = "as-written",
-    }
-}
-
 /// The default axes and seeds of `isrlab sweep`. The command line can replace them, and `isrlab
 /// replay` ignores them. Every combination of the values runs under every compared profile and with
 /// every seed.
@@ -270,7 +253,7 @@ pub struct Sweep {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 8))]
     pub vary: Vec<String>,
-    /// Number of consecutive seeds, starting with `seed`. Default: `1`.
+    /// Number of consecutive seeds, starting with `seed`. Default: 20 with expectations, or else 1.
     #[schemars(range(min = 1, max = 1_000_000))]
     pub seeds: Option<u32>,
 }

@@ -21,7 +21,7 @@ pub(crate) use yaml::looks_like_yaml;
 
 use crate::diagnostic::LoadError;
 use crate::file::{ScenarioFile, Topic, parse_size};
-use crate::kafka::{is_not_simulated, is_setting, is_setting_of, setting_names};
+use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::layer::{Layer, LayerKind};
 use crate::read::read_bytes;
 use crate::schema::SchemaNode;
@@ -74,6 +74,15 @@ pub(crate) fn concerns_replication(name: &str) -> bool {
     REPLICATION_PREFIXES
         .iter()
         .any(|prefix| name.starts_with(prefix))
+}
+
+fn could_change_result(name: &str) -> bool {
+    concerns_replication(name) || librdkafka::LIMITS.iter().any(|it| name.starts_with(it))
+}
+
+/// Whether a setting that is not simulated has its default. The file means the same without it.
+fn is_fixed_default(name: &str, value: &str) -> bool {
+    fixed_default(name).is_some_and(|default| default.eq_ignore_ascii_case(value))
 }
 
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
@@ -151,6 +160,29 @@ impl Properties {
         self.unused
             .iter()
             .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
+    }
+
+    /// Returns the overrides that would also give an ambiguous setting to the clients; `None` for any other.
+    pub(crate) fn client_layers(
+        &self,
+        unused: &UnusedSetting,
+        scenario: &ScenarioFile,
+    ) -> Option<Vec<Layer>> {
+        let UnusedSetting {
+            name,
+            place,
+            reason,
+        } = unused;
+        let setting = self
+            .simulated
+            .get(name)
+            .filter(|_| reason == AMBIGUOUS_HELP)?;
+        let clients = CLIENTS
+            .iter()
+            .filter(|it| SchemaNode::section(it).key(name).is_some());
+        let layers =
+            |client| layers_for(&format!("{client}.{name}"), &setting.value, place, scenario);
+        Some(clients.flat_map(layers).collect())
     }
 
     /// Returns the notes that account for all settings of the files; none if there are no files.
@@ -371,6 +403,11 @@ impl Properties {
                 _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
                 _ => (readers.clone(), entry.name.as_str()),
             };
+            if is_fixed_default(name, &entry.value) {
+                self.not_simulated.insert(name.to_owned());
+                used += 1;
+                continue;
+            }
             owners.retain(|&owner| match owner {
                 BROKER => is_broker_setting(name) || is_settings_key(name),
                 client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
@@ -436,6 +473,9 @@ impl Properties {
                     .filter(|_| !name.ends_with(".throttled.replicas"));
                 if !is_setting(name) && schema.is_none() {
                     self.add_unknown(name, &place);
+                } else if is_fixed_default(name, value) {
+                    self.not_simulated.insert(name.clone());
+                    used += 1;
                 } else if !scenario.topics.iter().any(|own| own.name == *topic) {
                     self.not_applicable.insert(name.clone());
                     if !is_complete {
@@ -462,7 +502,7 @@ impl Properties {
 
     /// Records an unused setting if it could change the result.
     fn add_unused(&mut self, name: &str, place: &str, reason: &str) {
-        if concerns_replication(name) || librdkafka::LIMITS.iter().any(|it| name.starts_with(it)) {
+        if could_change_result(name) {
             self.unused.push(UnusedSetting::new(name, place, reason));
         }
     }
@@ -763,4 +803,19 @@ fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> Loa
         "an integer without a unit, as in Kafka".to_owned()
     });
     error
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_setting_that_could_be_unused_has_a_default() {
+        let is_alias = |name| librdkafka::NAMES.iter().any(|it| it.0 == name);
+        for name in setting_names() {
+            let needs_default =
+                is_not_simulated(name) && could_change_result(name) && !is_alias(name);
+            assert_eq!(fixed_default(name).is_some(), needs_default, "{name}");
+        }
+    }
 }

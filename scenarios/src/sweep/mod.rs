@@ -11,6 +11,6 @@ pub use axis::{Axis, AxisValue, VaryError};
 pub struct SweepSpec {
     /// The varied keys, in the order of the file; the last varies fastest.
     pub axes: Vec<Axis>,
-    /// Number of consecutive seeds, starting with the scenario's own; at least 1.
-    pub seeds: u64,
+    /// Number of consecutive seeds, starting with the scenario's own; at least 1. `None` if the table omits it.
+    pub seeds: Option<u64>,
 }

@@ -20,11 +20,6 @@ vary = ["link.follower.latency=1ms,5ms,9ms", "replica.lag.time.max.ms=5s..10s/2"
 seeds = 3
 
 [[expect]]
-that = "as written"
-scope = "as-written"
-holds = "isr_shrinks == 0"
-
-[[expect]]
 that = "everywhere"
 holds = "isr_shrinks == 0"
 "#;
@@ -48,7 +43,7 @@ fn applying(scenario: &Scenario) -> Vec<&str> {
 fn the_table_gives_axes_and_seeds() {
     let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
     let sweep = scenario.sweep().unwrap();
-    assert_eq!(sweep.seeds, 3);
+    assert_eq!(sweep.seeds, Some(3));
     let values: Vec<Vec<&str>> = sweep
         .axes
         .iter()
@@ -58,50 +53,25 @@ fn the_table_gives_axes_and_seeds() {
 }
 
 #[test]
-fn expectations_apply_to_their_cells() {
+fn the_expectations_of_a_file_apply_to_every_cell() {
     let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
-    let axes = axes(&scenario);
-    assert_eq!(
-        applying(&scenario),
-        ["as written", "everywhere"],
-        "a replay"
-    );
-    let at = |latency, lag| {
-        scenario
-            .at(&[(&axes[0], latency), (&axes[1], lag)])
-            .unwrap()
-    };
-    assert_eq!(applying(&at(0, 0)), ["everywhere"]);
-    assert_eq!(applying(&at(0, 1)), ["everywhere"]);
-    assert_eq!(
-        applying(&at(1, 1)),
-        ["as written", "everywhere"],
-        "10 s is the default"
-    );
-    assert_eq!(applying(&at(2, 1)), ["everywhere"]);
-    assert_eq!(at(2, 1).expectations()[0].metrics()[0].name, "isr_shrinks");
+    for axis in [axes(&scenario).remove(0), "brokers=3".parse().unwrap()] {
+        assert_eq!(
+            applying(&scenario.at(&[(&axis, 0)]).unwrap()),
+            ["everywhere"]
+        );
+    }
 }
 
 #[test]
-fn expectations_about_other_cells_are_not_checked() {
-    // Broker 3 has no replica in the second cell, and an expectation about it would be wrong there.
-    let text = TEXT
-        .replace("brokers = 2", "brokers = 3")
-        .replace("[1, 2]", "[1, 2, 3]")
-        .replace(
-            "\"as-written\"\nholds = \"isr_shrinks == 0\"",
-            "\"as-written\"\nevents = [{ change = 'isr-shrink', broker = 3, at = [] }]",
-        );
-    let scenario = Scenario::parse(&text, "t.toml").unwrap();
-    let axis: Axis = "topic.t.replicas=[1,2,3],[1,2]".parse().unwrap();
-    assert_eq!(
-        applying(&scenario.at(&[(&axis, 0)]).unwrap()),
-        ["as written", "everywhere"]
-    );
-    assert_eq!(
-        applying(&scenario.at(&[(&axis, 1)]).unwrap()),
-        ["everywhere"]
-    );
+fn a_built_in_scenario_keeps_its_expectations_only_in_its_own_sweep() {
+    let scenario = Scenario::from_library("flapping-map").unwrap();
+    for (axis, count) in [
+        (axes(&scenario).remove(0), 1),
+        ("brokers=3,4".parse().unwrap(), 0),
+    ] {
+        assert_eq!(applying(&scenario.at(&[(&axis, 0)]).unwrap()).len(), count);
+    }
 }
 
 #[test]
@@ -124,7 +94,6 @@ fn errors_in_a_sweep_give_the_reason() {
         ),
         ("seeds = 3", "seeds = 0", "sweep.seeds: is 0"),
         ("seeds = 3", "seed = 3", "sweep.seed: unknown key"),
-        ("\"as-written\"", "\"all\"", "expect.1.scope: is \"all\""),
     ] {
         let text = TEXT.replace(from, to);
         assert_ne!(text, TEXT, "{from}");
@@ -134,29 +103,29 @@ fn errors_in_a_sweep_give_the_reason() {
 }
 
 #[test]
-fn only_a_change_of_the_cluster_leaves_the_scope_as_written() {
-    let text = format!("expectations.scope = 'as-written'{TEXT}");
-    let set = |key: &str, value: &str| {
-        Scenario::parse(&text, "t.toml")
-            .unwrap()
-            .with_overrides(&[(key, value)])
-            .unwrap()
-    };
-    for (key, value) in [
-        ("seed", "9"),
-        ("duration", "9s"),
-        ("sample.every", "5ms"),
-        ("link.follower.latency", "5ms"),
+fn only_a_change_drops_built_in_expectations_also_in_a_stored_plan() {
+    let built_in = Scenario::from_library("flapping-map").unwrap();
+    let copy = Scenario::parse(built_in.source_text(), "library/flapping-map.toml").unwrap();
+    for (key, value, count) in [
+        ("seed", "9", 1),
+        ("sample.every", "5ms", 1),
+        ("link.producer.latency", "0s", 1),
+        ("link.producer.latency", "6ms", 0),
+        ("duration", "9s", 0),
+        ("compare", "kafka-2.5", 0),
     ] {
-        assert_eq!(
-            applying(&set(key, value)),
-            ["as written", "everywhere"],
-            "{key}"
-        );
+        for (scenario, count) in [(&built_in, count), (&copy, 1)] {
+            let changed = scenario.with_overrides(&[(key, value)]).unwrap();
+            let stored = serde_json::to_string(changed.layers()).unwrap();
+            let layers: Vec<_> = serde_json::from_str(&stored).unwrap();
+            for scenario in [
+                changed,
+                Scenario::from_layers(&layers, vec![], &[]).unwrap(),
+            ] {
+                assert_eq!(applying(&scenario).len(), count, "{key}={value}");
+            }
+        }
     }
-    assert!(applying(&set("link.follower.latency", "6ms")).is_empty());
-    assert!(applying(&set("compare", "kafka-2.5")).is_empty());
-    assert_eq!(applying(&set("expectations.scope", "every-run")).len(), 2);
 }
 
 #[test]

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_runner::folder::CommandKind;
+use isrlab_runner::stats::wilson_interval;
 use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic};
 use isrlab_sim::cluster::MetricId;
 use itertools::Itertools;
@@ -11,7 +13,7 @@ use itertools::Itertools;
 use crate::document::{Block, Section, TableBuilder};
 use crate::grid::{Estimate, Grid, Quantity};
 use crate::group::grouped;
-use crate::human::{counted, listed};
+use crate::human::{count, counted, listed, share};
 use crate::wording;
 
 const ROWS_MAX: usize = 40;
@@ -23,48 +25,9 @@ const NAMED_MAX: usize = 4;
 
 pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
-    let all_pass = grid
-        .results
-        .cells
-        .iter()
-        .all(|it| it.outcome <= Outcome::Tolerated);
     let seeds = grid.results.plan.seeds.count;
-    let has_seeds = seeds > 1 && !(all_pass && grid.is_large());
     let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
-    let outcome = |cell: &CellResult| {
-        let text = match cell.outcome {
-            Outcome::Failed | Outcome::Bug if has_seeds => {
-                &format!("✗ {}/{}", cell.runs_failed, cell.runs)
-            }
-            Outcome::Failed | Outcome::Bug => "✗",
-            Outcome::Incomplete | Outcome::NothingRan => "?",
-            Outcome::Skipped => "untested",
-            _ if cell.metric(MetricId::RecordsLost).max() > Some(0.0) => "pass with loss",
-            _ => "pass",
-        };
-        if has_seeds {
-            format!("{text} #{}", cell.worst_seed)
-        } else {
-            text.to_owned()
-        }
-    };
-    let title = if has_seeds {
-        "Which settings pass (✗ failed runs/all runs, # worst seed)"
-    } else {
-        "Which settings pass"
-    };
-    let mut blocks = tables(grid, title, outcome);
-    if seeds > 1
-        && !has_seeds
-        && let Some(worst) = grid.results.worst_cell()
-    {
-        blocks.push(Block::Note(format!(
-            "The worst run is seed {} under {} with {}. summary.csv has every run, and --format json has the worst seed of each cell.",
-            worst.worst_seed,
-            worst.profile,
-            grid.results.plan.settings(worst.cell).join(", ")
-        )));
-    }
+    let mut blocks = outcomes(grid);
     for metric in grid.metrics() {
         let intervals = grid
             .results
@@ -125,6 +88,75 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
     }]
 }
 
+/// Shows which cells pass, and how close they came to a limit. A large grid names only its closest cell.
+fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
+    let Results {
+        plan,
+        cells,
+        checks,
+        ..
+    } = grid.results;
+    let margins = checks
+        .iter()
+        .filter_map(|total| Some((total.cell?, (total.check.margins.first()?, total))));
+    let closest = margins
+        .into_grouping_map()
+        .min_by_key(|_, (margin, _)| *margin);
+    let closest_in = |cell: &CellResult| closest.get(&cell.cell).filter(|_| passes(cell));
+    let value = |cell: &CellResult| {
+        closest_in(cell)
+            .filter(|_| !grid.is_large())
+            .map(|(margin, _)| &margin.value)
+    };
+    let shows_seed = |cell: &CellResult| cell.outcome >= Outcome::Failed && plan.seeds.count > 1;
+    let outcome = |cell: &CellResult| {
+        if shows_seed(cell) {
+            return format!("✗ {}/{} #{}", cell.runs_failed, cell.runs, cell.worst_seed);
+        }
+        let word = match cell.outcome {
+            Outcome::Failed | Outcome::Bug => return "✗".to_owned(),
+            Outcome::Incomplete | Outcome::NothingRan => return "?".to_owned(),
+            Outcome::Skipped => "untested",
+            Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated => "pass",
+        };
+        let has_loss = cell.metric(MetricId::RecordsLost).max() > Some(0.0);
+        let loss = if has_loss { " with loss" } else { "" };
+        let value = value(cell).map_or(String::new(), |it| format!(": {it}"));
+        format!("{word}{loss}{value}")
+    };
+    let legend = [
+        cells
+            .iter()
+            .any(|it| value(it).is_some())
+            .then_some("pass: the value closest to a limit"),
+        cells
+            .iter()
+            .any(shows_seed)
+            .then_some("✗ failed runs, # worst seed"),
+    ];
+    let legend = legend.into_iter().flatten().join("; ");
+    let mut title = format!(
+        "Which settings pass in {}",
+        counted(plan.seeds.count, "seed")
+    );
+    if !legend.is_empty() {
+        title += &format!(" ({legend})");
+    }
+    let mut blocks = tables(grid, &title, outcome);
+    if grid.is_large()
+        && let Some((_, total)) = cells
+            .iter()
+            .filter_map(closest_in)
+            .min_by_key(|(margin, _)| *margin)
+    {
+        blocks.push(Block::Note(format!(
+            "Closest to a limit: {} under {} with {}. checks.csv has the other cells.",
+            total.check.evidence, total.profile, total.settings
+        )));
+    }
+    blocks
+}
+
 /// Returns a table for each group of profiles with equal texts, or a sentence if all its cells are equal.
 /// With one key, the groups are the rows of one table.
 fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) -> Vec<Block> {
@@ -183,12 +215,42 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
 }
 
 /// Counts the cells to which an expectation or an invariant applies.
-pub(crate) fn checked_cells(results: &Results) -> usize {
+fn checked_cells(results: &Results) -> usize {
     let own = results
         .checks
         .iter()
         .filter(|it| it.check.kind.is_users() && it.runs > 0);
     own.filter_map(|total| total.cell).dedup().count()
+}
+
+fn passes(cell: &CellResult) -> bool {
+    cell.outcome <= Outcome::Tolerated
+}
+
+/// Counts the cells that pass, for the headline. If none could pass, it counts those that fail.
+pub(crate) fn tally(results: &Results) -> Option<String> {
+    let (all, checked) = (results.plan.cells(), checked_cells(results));
+    let clause =
+        |number: usize, verb| format!("{} of {} {verb}", count(number), counted(all, "cell"));
+    let cells = || results.cells.iter();
+    let passing = cells().filter(|it| passes(it)).count();
+    if passing == 0 && cells().any(|it| it.outcome == Outcome::Skipped) {
+        let failing = cells().filter(|it| it.outcome >= Outcome::Failed).count();
+        return (failing > 0).then(|| clause(failing, "fail"));
+    }
+    (passing < all || checked == all).then(|| clause(passing, "pass"))
+}
+
+/// Says how often the runs of a passing cell can still fail; `None` unless a cell of a sweep passes.
+pub(crate) fn failure_rate(results: &Results) -> Option<String> {
+    let seeds = results.plan.seeds.count;
+    let rate = share(wilson_interval(0, seeds)?.high);
+    (results.plan.kind == CommandKind::Sweep && results.cells.iter().any(passes)).then(|| {
+        format!(
+            "A pass means that 0 of {} failed. The failure rate can be up to {rate} (95 % confidence).",
+            counted(seeds, "seed")
+        )
+    })
 }
 
 /// Names the passing cells if others fail, and the keys that made no difference.
@@ -197,7 +259,7 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
     let passing = results
         .cells
         .iter()
-        .filter(|cell| cell.outcome <= Outcome::Tolerated)
+        .filter(|cell| passes(cell))
         .collect_vec();
     match passing.len() {
         _ if !results.is_complete() => return remarks,

@@ -4,7 +4,8 @@ use std::fmt::Display;
 
 use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
-    CellResult, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Results, Statistic,
+    CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
+    Statistic,
 };
 use isrlab_sim::cluster::MetricId::{self, *};
 use isrlab_sim::properties::Property;
@@ -119,26 +120,14 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             if harms.is_empty() {
                 clauses.push("no replica fell out of an ISR".to_owned());
             }
-        } else if harms.is_empty() && outcome == Outcome::Passed {
+        } else if harms.is_empty()
+            && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
+        {
             clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
         }
     }
     if !grid.keys.is_empty() {
-        let passing = results
-            .cells
-            .iter()
-            .filter(|cell| cell.outcome <= Outcome::Tolerated)
-            .count();
-        if passing < plan.cells() || grids::checked_cells(results) == plan.cells() {
-            clauses.insert(
-                0,
-                format!(
-                    "{} of {} pass",
-                    count(passing),
-                    counted(plan.cells(), "cell")
-                ),
-            );
-        }
+        clauses.splice(..0, grids::tally(results));
         remarks = grids::remarks(grid);
     } else if checks::has_true_summary(results) {
         remarks = plan
@@ -149,6 +138,7 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             .map(String::from)
             .collect();
     }
+    remarks.extend(grids::failure_rate(results));
     let headline = match outcome {
         Outcome::Bug => {
             "This is a bug in isrlab: a self-check failed. Do not trust these results".to_owned()
@@ -162,9 +152,15 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     }
 }
 
+/// Whether a check only says that a built-in scenario dropped expectations, and does not fail the command.
+fn is_remark(total: &CheckTotal) -> bool {
+    total.check.name == DROPPED_EXPECTATIONS && total.outcome == Outcome::Skipped
+}
+
 /// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.
 fn worst_check(results: &Results, has_harm: bool, has_loss: bool) -> Option<String> {
-    let groups = checks::problems(results);
+    let mut groups = checks::problems(results);
+    groups.retain(|group| !is_remark(group[0]));
     let is_minor = |total: &CheckTotal| {
         let kind = total.check.kind;
         total.outcome <= Outcome::Skipped

@@ -44,12 +44,14 @@ pub struct Generator {
 
 impl Generator {
     /// The scenarios keep the expectations and invariants of `base` that do not depend on its own faults.
+    /// Other faults change a built-in scenario, so it keeps no expectation.
     pub fn new(base: &Scenario, profile: &Profile) -> Self {
         let mut template = base.file_under(profile);
         let mut checked = base.expectations().iter();
         template.expectations.retain_mut(|table| {
             let under = std::mem::take(&mut table.under);
             checked.next().is_some_and(|it| !it.needs_own_faults())
+                && !base.is_built_in()
                 && (under.is_empty()
                     || under.iter().any(|named| {
                         base.profile(&named.0)

@@ -1,0 +1,275 @@
+//! The user's file means what it says, and a pass says how much was tested.
+
+use serde_json::Value;
+
+use crate::common::{Lab, SMALL, total};
+use crate::gate::run_in;
+
+const FOLLOWER_CUT: &str = include_str!("../gate/follower-cut.toml");
+
+/// A folder with `s.toml`, which is [`SMALL`] with one expectation.
+fn expecting(holds: &str) -> Lab {
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        format!("{SMALL}[[expect]]\nthat = 'mine'\nholds = '{holds}'\n"),
+    );
+    lab
+}
+
+fn json(lab: &Lab, command: &str) -> Value {
+    lab.run_line(&format!("isrlab {command} --no-files --format json"))
+        .json()
+}
+
+#[test]
+fn an_expectation_in_a_copy_applies_to_every_cell() {
+    let lab = Lab::new();
+    let copy = lab.run_line("isrlab show availability-zone-lost").out;
+    let mine = "[[expect]]\nthat = 'mine'\nholds = 'produce_wait_ms_max <= 10s'";
+    lab.write("az.toml", copy + mine);
+    let sweep = "sweep az.toml --profile kafka-4.4 --vary broker.session.timeout.ms=6s,9s,18s";
+    let got = run_in(&lab, &format!("{sweep} --seeds 1 --no-files"))
+        .code(1)
+        .out_has("0 of 3 cells pass")
+        .out_has("\"mine\" failed in 3 cells");
+    assert!(!got.out.contains("Passes"), "{}", got.shown());
+}
+
+#[test]
+fn an_exact_copy_is_a_file_like_any_other() {
+    let lab = Lab::new();
+    let copy = lab.run_line("isrlab show kafka-7164").out;
+    std::fs::create_dir(lab.path("library")).unwrap();
+    let run = |name| {
+        json(
+            &lab,
+            &format!("replay {name} --set link.follower.latency=7ms"),
+        )
+    };
+    let file = "library/kafka-7164.toml";
+    let [exact, commented] = ["", "# Mine."].map(|comment| {
+        lab.write(file, format!("{copy}{comment}"));
+        run(file)
+    });
+    assert_eq!(exact, commented);
+    assert_ne!(
+        exact["cells"][0]["metrics"],
+        run("kafka-7164")["cells"][0]["metrics"]
+    );
+}
+
+#[test]
+fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
+    let lab = Lab::new();
+    for change in [
+        "--profile kafka-4.4",
+        "--duration 9s",
+        "--set replica.lag.time.max.ms=9s",
+    ] {
+        let command = format!("replay healthy {change} --no-files");
+        run_in(&lab, &command)
+            .code(0)
+            .out_has("! No client was harmed")
+            .out_has("dropped expectations");
+        run_in(&lab, &format!("{command} --strict")).code(3);
+    }
+    for same in ["--seed 2", "--set min.insync.replicas=1"] {
+        run_in(&lab, &format!("replay healthy {same} --no-files --strict")).code(0);
+    }
+}
+
+#[test]
+fn an_untested_cell_is_not_called_a_pass() {
+    let lab = expecting("records_lost == 0");
+    lab.write("s.toml", lab.read("s.toml") + "under = 'post-4485'");
+    let vary = "--no-files --seeds 1 --vary replica.lag.time.max.ms=7s,10s";
+    for scenario in ["healthy", "s.toml --profile kafka-4.4"] {
+        let got = run_in(&lab, &format!("sweep {scenario} {vary}"))
+            .code(0)
+            .out_has("untested in every cell");
+        let rest = got.out.replace("Which settings pass", "").to_lowercase();
+        assert!(!rest.contains("pass"), "{}", got.shown());
+    }
+    run_in(
+        &lab,
+        &format!("sweep s.toml --profile kafka-4.4 --profile post-4485 {vary}"),
+    )
+    .out_has("2 of 4 cells pass")
+    .out_has("kafka-4.4 untested untested");
+}
+
+#[test]
+fn a_sweep_with_expectations_has_20_seeds_by_default() {
+    let lab = expecting("records_lost == 0");
+    lab.write("none.toml", SMALL);
+    lab.write("own.toml", lab.read("s.toml") + "[sweep]\nseeds = 3");
+    lab.write(
+        "axes.toml",
+        lab.read("s.toml") + "[sweep]\nvary = ['duration=1s']",
+    );
+    for (arguments, seeds) in [
+        ("s.toml --vary duration=1s", 20),
+        ("axes.toml", 20),
+        ("own.toml --vary duration=1s", 3),
+        ("own.toml --seeds 2", 2),
+        ("none.toml", 1),
+        ("healthy --vary duration=1s", 1),
+    ] {
+        let results = json(&lab, &format!("sweep {arguments}"));
+        assert_eq!(results["cells"][0]["runs"], seeds, "{arguments}");
+    }
+}
+
+#[test]
+fn a_pass_says_how_weak_it_is() {
+    let lab = Lab::new();
+    lab.write("zone.toml", include_str!("../gate/zone.toml"));
+    let sweep = "sweep zone.toml --seeds 10 --set broker.session.timeout.ms=6s \
+                 --set producer.app.socket.connection.setup.timeout.ms=1s \
+                 --set producer.app.socket.connection.setup.timeout.max.ms=1s \
+                 --vary producer.app.request.timeout.ms=2s,30s";
+    let longest = &json(&lab, sweep)["cells"][0]["metrics"]["produce_wait_ms_max"]["max"];
+    let longest = isrlab_reports::human::duration(longest.as_f64().unwrap());
+    let got = run_in(&lab, &format!("{sweep} --no-files"))
+        .code(1)
+        .out_has("0 of 10 seeds failed. The failure rate can be up to 28 %")
+        .out_has("Which settings pass in 10 seeds")
+        .out_has(&format!("pass: {longest}"));
+    assert_eq!(got.out.matches("failure rate").count(), 1);
+}
+
+#[test]
+fn the_evidence_of_several_seeds_is_closest_to_the_limit() {
+    for (holds, end) in [
+        ("records_appended <= 999", "max"),
+        ("99 < records_appended", "min"),
+        ("!(records_appended > 999)", "max"),
+        (
+            "records_lost <= 0 && isr_shrinks == 0 && records_appended < 999",
+            "max",
+        ),
+        ("records_appended > 200 && records_appended < 9999", "min"),
+        ("records_appended > 999 || records_appended > 200", "min"),
+    ] {
+        let results = json(&expecting(holds), "replay s.toml --seeds 10");
+        let value = results["cells"][0]["metrics"]["records_appended"][end]
+            .as_f64()
+            .unwrap();
+        let total = total(&results, "mine");
+        let evidence = total["check"]["evidence"].as_str().unwrap();
+        assert!(
+            evidence.ends_with(&format!("records_appended = {value}")),
+            "{holds}: {evidence}"
+        );
+        assert_eq!(total["runs"], 10);
+    }
+}
+
+#[test]
+fn the_evidence_of_a_sample_is_closest_to_the_limit() {
+    let lab = expecting("hw < 999");
+    lab.write("s.toml", lab.read("s.toml") + "at = '2s'");
+    let evidence = |options: &str| {
+        total(&json(&lab, &format!("replay s.toml {options}")), "mine")["check"]["evidence"]
+            .to_string()
+    };
+    // All values have three digits.
+    let single = Vec::from_iter((1..=8).map(|seed| evidence(&format!("--seed {seed}"))));
+    let highest = single.iter().max().unwrap();
+    assert_ne!(highest, &single[0]);
+    assert_eq!(&evidence("--seeds 8"), highest);
+}
+
+#[test]
+fn a_setting_at_its_default_changes_no_verdict() {
+    let lab = Lab::new();
+    lab.write("cut.toml", FOLLOWER_CUT.replace("<= 40s", "<= 50s"));
+    let own = SMALL.replace(
+        "[1, 2]",
+        "[1, 2]\nmin.insync.replicas = 2\nretention.ms = '1d'",
+    );
+    lab.write("own.toml", own);
+    for (file, default, other) in [
+        (
+            "cut",
+            include_str!("../gate/defaults.properties"),
+            "controlled.shutdown.enable=false",
+        ),
+        (
+            "own",
+            "replica.socket.timeout.ms=30000",
+            "replica.socket.timeout.ms=1",
+        ),
+        (
+            "own",
+            "zookeeper.session.timeout.ms=18000",
+            "zookeeper.session.timeout.ms=6000",
+        ),
+        ("own", "min.insync.replicas=1", "min.insync.replicas=3"),
+        ("own", "log.retention.hours=168", "log.retention.hours=1"),
+        ("own", "request.timeout.ms=30000", "request.timeout.ms=9000"),
+    ] {
+        let command =
+            format!("replay {file}.toml --profile kafka-4.4 --strict --no-files --properties p");
+        lab.write("p", default);
+        run_in(&lab, &command).code(0);
+        lab.write("p", format!("{other}\ncompression.type=producer"));
+        run_in(&lab, &command).code(3).out_has("is not used");
+    }
+}
+
+#[test]
+fn a_key_that_applies_to_no_topic_is_unused() {
+    let lab = Lab::new();
+    lab.write("cut.toml", FOLLOWER_CUT.replace("<= 40s", "<= 50s"));
+    for options in [
+        "--vary min.insync.replicas=2,3 --set topic.t.min.insync.replicas=2",
+        "--vary min.insync.replicas=2,3 --vary topic.t.min.insync.replicas=1,2",
+        "--set min.insync.replicas=3 --set topic.t.min.insync.replicas=2",
+    ] {
+        let got = run_in(
+            &lab,
+            &format!("sweep cut.toml --strict --no-files --seeds 1 {options}"),
+        )
+        .code(3)
+        .out_has("min.insync.replicas is not used");
+        assert!(!got.out.contains("cells pass"), "{}", got.shown());
+    }
+}
+
+#[test]
+fn the_starter_passes_and_each_of_its_expectations_can_fail() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init")
+        .code(0)
+        .out_has("isrlab replay mine.toml");
+    let run = |options| {
+        run_in(
+            &lab,
+            &format!("replay mine.toml --strict --no-files {options}"),
+        )
+    };
+    run("--seeds 20").code(0).out_has("2 expectations");
+    run("--set min.insync.replicas=3")
+        .code(1)
+        .out_has("15 s\" failed");
+    run("--set topic.orders.replication.factor=1 --set min.insync.replicas=1 --set fault.crash.kind=disk-loss")
+        .code(1)
+        .out_has("is lost\" failed");
+}
+
+#[test]
+fn init_overwrites_nothing() {
+    let lab = Lab::new();
+    lab.write("mine.toml", "mine");
+    lab.run_line("isrlab init")
+        .code(2)
+        .err_has("mine.toml already exists");
+    lab.run_line("isrlab init healthy")
+        .code(2)
+        .err_has("does not end in .toml");
+    lab.run_line("isrlab init other.toml").code(0);
+    assert_eq!(lab.read("mine.toml"), "mine");
+    assert_eq!(lab.names(""), ["mine.toml", "other.toml"]);
+}
