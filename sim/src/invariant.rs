@@ -20,7 +20,7 @@ isrlab_protocol::quantities! {
         InIsr, "in_isr", Condition, "The follower is in the controller's ISR.";
         Offset, "offset", Offset, "The follower's log end offset as the leader knows it. Unknown whenever `leo` is, and in a simulated run also before its first fetch from this leader.";
         FollowerLeo, "follower_leo", Offset, "The follower's actual log end offset.";
-        Lag, "lag", Records, "`leo - offset`. Unknown whenever `offset` is.";
+        Lag, "lag", Records, "The records in the leader's log that the follower's log lacks, also while the follower is down. Unknown whenever `leo` is.";
         SinceCaughtUp, "since_caught_up", Time, "The time since the follower was last caught up; very long if it never was. Unknown whenever `leo` is.";
     }
 }

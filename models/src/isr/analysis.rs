@@ -26,10 +26,13 @@ use itertools::{Itertools, iproduct};
 
 use crate::error::CheckError;
 
-// A quantity that both rules and invariants have has the same name and meaning in both.
+// A quantity that both rules and invariants have has the same name and meaning in both, except
+// `lag`: a rule has only the offset that the leader knows, and an invariant reads the logs.
 const LEO: &str = RuleQuantity::Leo.name();
 const OFFSET: &str = RuleQuantity::Offset.name();
 const LAG: &str = RuleQuantity::Lag.name();
+const LOG_LAG: &str = "leo - follower_leo";
+const FOLLOWER_LEO: &str = StateQuantity::FollowerLeo.name();
 const EPOCH_START: &str = RuleQuantity::EpochStart.name();
 const LAG_TIME_MAX: &str = RuleQuantity::LagTimeMax.name();
 const LAG_MESSAGES_MAX: &str = RuleQuantity::LagMessagesMax.name();
@@ -142,6 +145,7 @@ impl Named for RuleQuantity {
 impl Named for Observed {
     fn label(self) -> &'static str {
         match self {
+            Observed::State(StateQuantity::Lag) => LOG_LAG,
             Observed::State(quantity) => quantity.name(),
             Observed::Fault(_) => NAMED_FAULT,
         }
@@ -312,6 +316,7 @@ impl Analysis {
         match expression {
             Expression::Quantity(quantity) => Ok(vec![match quantity.label() {
                 LAG => Linear::of(&[(LEO, 1), (OFFSET, -1)], 0),
+                LOG_LAG => Linear::of(&[(LEO, 1), (FOLLOWER_LEO, -1)], 0),
                 name => Linear::of(&[(name, 1)], 0),
             }]),
             Expression::Binary(Operator::Add, operands) => self.sums(operands, 1),

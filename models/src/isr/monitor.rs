@@ -72,7 +72,7 @@ fn status(
             StateQuantity::InIsr => view.in_isr.into(),
             StateQuantity::Offset => view.offset,
             StateQuantity::FollowerLeo => expanded.actual_leo[index],
-            StateQuantity::Lag => view.lag(),
+            StateQuantity::Lag => view.leo - expanded.actual_leo[index],
             StateQuantity::SinceCaughtUp => view.since_caught_up.as_millis(),
         }
     };

@@ -16,6 +16,7 @@ const MEMBER_PAIRS_MAX: u64 = 2_000_000;
 
 pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
     let mut lag = LagSpec {
+        check_interval: super::round_up(blueprint.file.duration.0 / 1_000),
         sample_interval: blueprint.sample_every,
         last_sample: blueprint.file.duration.time(),
         ..LagSpec::default()

@@ -6,10 +6,14 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::event::{Event, NodeId, ShareEvent};
 use super::machine::Machine;
-use super::monitor::{Monitor, Reporter, View};
+use super::monitor::{Monitor, Reporter};
 use super::network::{Envelope, MessageId, Network, Peer};
 use super::observer::{self, Observer};
+use super::reader_event::{
+    MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
+};
 use super::timestamps::Timestamps;
+use super::view::{LatestLeader, View};
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -26,6 +30,8 @@ pub(super) struct Environment {
     pub network: Network,
     /// Indexed by broker.
     pub machines: Vec<Machine>,
+    /// Indexed by partition.
+    pub leaders: Vec<LatestLeader>,
     pub monitor: Monitor,
     /// The random stream that decides the controller's races.
     pub races: Stream,
@@ -67,6 +73,38 @@ impl Environment {
             brokers,
             machines: &self.machines,
             network: &self.network,
+            leaders: &self.leaders,
+        }
+    }
+
+    #[inline]
+    pub(super) fn emit_mirror(
+        &mut self,
+        id: ReaderPartition,
+        event: MirrorEvent,
+        state: MirrorView<'_>,
+        observer: &mut dyn Observer,
+    ) {
+        self.monitor
+            .on_mirror_event(id, event, state, self.scheduler.now(), observer);
+    }
+
+    pub(super) fn emit_share(
+        &mut self,
+        id: ReaderPartition,
+        event: SharePartitionEvent,
+        state: ShareView<'_>,
+        observer: &mut dyn Observer,
+    ) {
+        self.monitor
+            .on_share_event(id, event, state, self.scheduler.now(), observer);
+    }
+
+    /// Emits an event that only a trace of messages needs.
+    #[inline]
+    pub(super) fn trace(&self, event: observer::Event<'_>, observer: &mut dyn Observer) {
+        if self.monitor.interest.messages {
+            observer.emit(self.scheduler.now(), event);
         }
     }
 
@@ -217,6 +255,9 @@ impl NodeEffects<'_> {
     #[inline(never)]
     fn report(&mut self, event: &node::Event<'_>) {
         let now = self.now();
+        if let node::Event::BecameLeader(replica) | node::Event::Resigned(replica) = event {
+            self.environment.leaders[replica.partition()].update(replica);
+        }
         let Environment {
             monitor,
             timestamps,

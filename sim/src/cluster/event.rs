@@ -38,6 +38,10 @@ pub(crate) enum Event {
     MirrorStep(u32),
     /// With the index of its share group.
     Share(u16, ShareEvent),
+    /// The lags that mirrors and share groups report are compared with their backlogs, for the metrics.
+    CheckLags,
+    /// Observers get those lags, if they want them at other times than those of `CheckLags`.
+    SampleLags,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +52,6 @@ pub(crate) enum ShareEvent {
     RetryFetches(BrokerId, PartitionIndex),
     /// The next step in the timer queue of this partition is due.
     Step(PartitionIndex),
-    SampleLag,
 }
 
 /// A node that uses [`Effects`](crate::protocol::node::Effects).

@@ -24,12 +24,14 @@ mod network;
 pub mod observer;
 mod producer;
 mod properties;
+mod reader_event;
 mod resource;
 mod sampler;
 pub mod spec;
 mod state;
 mod summary;
 mod timestamps;
+mod view;
 mod world;
 
 pub use metric::{METRICS, Metric, MetricId, MetricValue};

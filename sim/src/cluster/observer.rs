@@ -360,6 +360,15 @@ impl QuietRises {
 }
 
 impl LagSample<'_> {
+    /// Returns the sum of the samples of all partitions of a reader; there must be at least one.
+    pub(crate) fn total(samples: &[Self]) -> Self {
+        let sum = samples[1..].iter().copied().fold(samples[0], Self::plus);
+        LagSample {
+            is_total: true,
+            ..sum
+        }
+    }
+
     /// Adds the sample of another partition. The ages are the larger ones.
     pub(crate) fn plus(self, other: Self) -> Self {
         // No age explains the backlog of a partition that the sum omits.

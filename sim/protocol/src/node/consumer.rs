@@ -242,6 +242,17 @@ impl Consumer {
         })
     }
 
+    /// Returns how many of the `committed` offsets of one of its partitions it still has to read; 0
+    /// before its start. Without a position, `auto.offset.reset` decides.
+    pub fn lag(&self, partition: PartitionIndex, committed: Range<Offset>, now: SimTime) -> Offset {
+        let next = match self.positions[self.index_of(partition)].offset {
+            _ if now < self.start => committed.end,
+            UNKNOWN_OFFSET => reset_offset(&self.client, committed.clone()),
+            offset => offset.max(committed.start),
+        };
+        (committed.end - next).max(0)
+    }
+
     /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
     pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
         if self.deadline(broker, timer).fire(cx.now) {
@@ -551,16 +562,8 @@ impl Consumer {
         let from = position.offset;
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
-                let gap = if records > 0 {
-                    cx.now - position.up_to_date
-                } else {
-                    SimDuration::ZERO
-                };
-                if self.pace != Pace::Polled {
-                    cx.emit(Event::ConsumerLag {
-                        lag: result.high_watermark - from,
-                        gap,
-                    });
+                if records > 0 && self.pace != Pace::Polled {
+                    cx.emit(Event::ConsumerGap(cx.now - position.up_to_date));
                 }
                 for span in cx
                     .arena
@@ -593,8 +596,11 @@ impl Consumer {
         if to >= result.high_watermark {
             position.caught_up_at.get_or_insert(cx.now);
         }
-        if to < from {
-            cx.emit(Event::ConsumerRewound);
+        if to != from + result.records() {
+            cx.emit(Event::ConsumerMoved {
+                partition: result.partition,
+                is_rewind: to < from,
+            });
         }
         if to != from {
             position.offset = to;

@@ -207,16 +207,15 @@ pub enum Event<'a> {
         /// Records of one term. A response with several terms has an event for each.
         span: Span,
     },
-    /// A consumer got a fetch result. `lag` is the high watermark minus its fetch offset. `gap` is
-    /// the time since it last got records or was at the log end; zero if the result is empty.
-    ConsumerLag {
-        /// In records, including those of this result.
-        lag: Offset,
-        /// How long it was not up to date.
-        gap: SimDuration,
+    /// A consumer got records, this long after it last got some or was at the log end.
+    ConsumerGap(SimDuration),
+    /// A consumer has chosen a position without reading: at its start, or after a reset or truncation.
+    ConsumerMoved {
+        /// The partition of the position.
+        partition: PartitionIndex,
+        /// It continues at an earlier offset.
+        is_rewind: bool,
     },
-    /// A consumer continues at an earlier offset.
-    ConsumerRewound,
 
     /// A defect keeps a partition from recovering.
     Stalled(PartitionIndex, Defect),

@@ -39,7 +39,7 @@ mod group {
         use super::StateQuantity::*;
         match quantity {
             Leo | HighWatermark => LEADER_LOG,
-            Lag => LEADER_LOG | FETCH,
+            Lag => LEADER_LOG | FOLLOWER_LOG,
             Offset | SinceCaughtUp => FETCH,
             FollowerLeo => FOLLOWER_LOG,
             _ => 0,
@@ -208,7 +208,9 @@ impl Reading<'_> {
             InIsr => Some(record.isr.contains(slot).into()),
             Offset => offset(),
             FollowerLeo => Some(view.replica(partition, slot).log().log_end_offset),
-            Lag => (leader.zip(offset())).map(|(state, offset)| state.log_end_offset() - offset),
+            Lag => self
+                .leader
+                .map(|(_, it)| view.follower_lag(it, view.replica(partition, slot))),
         };
         value.map_or(Interval::UNKNOWN, Interval::exactly)
     }

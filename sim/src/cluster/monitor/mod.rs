@@ -1,6 +1,6 @@
 //! Turns the events of the nodes into statistics and the events of the observer.
 //!
-//! The monitor can read every broker through a [`View`], but it changes none. No node can read the
+//! The monitor can read every broker through a [`View`], but it changes none. No node or client can read the
 //! monitor.
 //!
 //! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
@@ -9,6 +9,7 @@ mod availability;
 mod catch_up;
 mod intact;
 mod invariants;
+mod lag;
 mod membership;
 mod partition;
 mod removal;
@@ -16,12 +17,13 @@ mod retries;
 mod state;
 
 use invariants::InvariantChecker;
+use lag::Lags;
+pub(super) use lag::Readers;
 use membership::Membership;
 use partition::{IsrUpdate, PartitionRecord, lag_ms};
 use removal::Progress;
 use retries::Retries;
 
-use super::machine::Machine;
 use super::network::{Envelope, Network, Peer};
 use super::observer::{
     self, BrokerChange, BrokerChangeKind, Change, Interest, IsrAuthor, LeaderChange,
@@ -29,6 +31,7 @@ use super::observer::{
 };
 use super::spec::ClusterSpec;
 use super::summary::RunSummary;
+use super::view::View;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::change::BrokerIds;
 use crate::history::{
@@ -38,36 +41,13 @@ use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::Replica;
 use crate::protocol::node::{
-    Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
+    Body, Broker, Config, Consumer, Event, KnownCause, ProduceBatch, clock_ms,
 };
-use crate::protocol::{Acks, History, ProduceError, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::{Acks, ProduceError, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
 /// the default of `replica.fetch.backoff.ms`.
 const REJOIN_TIME: SimDuration = SimDuration::from_secs(1);
-
-/// Read access to the brokers, their machines and the network.
-pub(super) struct View<'a> {
-    pub config: &'a Config,
-    pub history: &'a History,
-    pub brokers: &'a [Broker],
-    pub machines: &'a [Machine],
-    pub network: &'a Network,
-}
-
-impl<'a> View<'a> {
-    pub(crate) fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
-        self.replica_on(self.config.partitions[partition].hosts[slot])
-    }
-
-    pub(crate) fn replica_on(&self, host: Host) -> &'a Replica {
-        self.brokers[host.broker.index()].replica(host.replica)
-    }
-
-    fn partitions(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
-        (0..self.config.partitions.len() as u32).map(PartitionIndex)
-    }
-}
 
 /// The arguments that the monitor needs to report a change.
 pub(super) struct Reporter<'a> {
@@ -80,6 +60,43 @@ impl Reporter<'_> {
     #[inline(always)]
     fn emit<'a>(&mut self, event: impl Into<observer::Event<'a>>) {
         self.observer.emit(self.now, event);
+    }
+}
+
+/// Reports the results of one partition's checks to the history checker.
+struct Judge<'a> {
+    /// The results that the history checker has got.
+    reported: &'a mut Evaluations,
+    partition: PartitionIndex,
+    now: SimTime,
+    observer: &'a mut dyn Observer,
+}
+
+impl Judge<'_> {
+    #[inline]
+    fn record(&mut self, property: Property, evaluation: Evaluation) {
+        if self.reported.record(property, evaluation)
+            || matches!(evaluation, Evaluation::Violated(_))
+        {
+            let partition = self.partition.0;
+            self.observer.emit(
+                self.now,
+                Evidence::Evaluated {
+                    partition,
+                    property,
+                    evaluation,
+                },
+            );
+        }
+    }
+
+    /// Records a check whose premise is true. `excuse` says why the statement is not promised in this
+    /// situation, if it is not.
+    fn check(&mut self, property: Property, holds: bool, excuse: Option<&'static str>) {
+        match excuse {
+            Some(reason) if !holds => self.record(property, Evaluation::NotPromised(reason)),
+            _ => self.record(property, holds.into()),
+        }
     }
 }
 
@@ -104,6 +121,7 @@ pub(super) struct Monitor {
     producers: usize,
     partitions: Vec<PartitionRecord>,
     retries: Retries,
+    lags: Lags,
     backlog: catch_up::BacklogReadings,
     /// The changes that [`Self::flush`] has not reported yet.
     isr_updates: Vec<IsrUpdate>,
@@ -151,8 +169,6 @@ impl Monitor {
             .map(|leader| PartitionRecord::new(leader, config))
             .collect();
         let mut stats = RunSummary::default();
-        stats.lag.partition_interval = spec.lag.partition_interval;
-        stats.lag.last_sample = spec.lag.last_sample;
         stats.catch_up.was_out_of_sync = vec![false; partitions.len()];
         Monitor {
             stats,
@@ -165,6 +181,7 @@ impl Monitor {
             producers: spec.producers.len(),
             partitions,
             retries: Retries::new(spec),
+            lags: Lags::new(spec, config.partitions.len()),
             is_serving: vec![true; brokers.len()],
             is_fenced: vec![false; brokers.len()],
             replicated: vec![(0, 0); brokers.len()],
@@ -192,25 +209,20 @@ impl Monitor {
     #[inline]
     pub(crate) fn record(
         &mut self,
-        PartitionIndex(partition): PartitionIndex,
+        partition: PartitionIndex,
         property: Property,
         evaluation: impl Into<Evaluation>,
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let evaluation = evaluation.into();
-        if self.reported.record(property, evaluation)
-            || matches!(evaluation, Evaluation::Violated(_))
-        {
-            observer.emit(
-                now,
-                Evidence::Evaluated {
-                    partition,
-                    property,
-                    evaluation,
-                },
-            );
-        }
+        let reported = &mut self.reported;
+        let mut judge = Judge {
+            reported,
+            partition,
+            now,
+            observer,
+        };
+        judge.record(property, evaluation.into());
     }
 
     /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.
@@ -316,6 +328,7 @@ impl Monitor {
             self.touch(*event, broker, out.config);
         }
         self.check_membership(event, out);
+        self.lags.on_event(event);
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
         let id = |replica: &Replica| history::Replica {
@@ -380,7 +393,6 @@ impl Monitor {
                 let offset = state.follower(slot).log_end_offset;
                 let progress = &mut self.partitions[partition].progress;
                 progress.on_fetch(state.slot(), slot, offset);
-                stats.lag_messages_max = stats.lag_messages_max.max(log.log_end_offset - offset);
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
                     // The leader may begin or cease to wait for this follower.
@@ -607,11 +619,12 @@ impl Monitor {
                     span,
                 });
             }
-            Event::ConsumerLag { lag, gap } => {
-                stats.consumers.lag_max = stats.consumers.lag_max.max(lag);
+            Event::ConsumerGap(gap) => {
                 stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos());
             }
-            Event::ConsumerRewound => stats.consumers.rewinds += 1,
+            Event::ConsumerMoved { is_rewind, .. } => {
+                stats.consumers.rewinds += u64::from(is_rewind)
+            }
             Event::Stalled(partition, defect) => {
                 out.emit(Evidence::Stalled {
                     partition: partition.0,
@@ -737,13 +750,13 @@ impl Monitor {
                 .zip(record.epochs)
                 .any(|(other, other_epoch)| other_epoch == epoch && other != slot);
             if record.epochs[record.latest] <= epoch || record.latest == slot {
-                record.membership = if record.latest == slot && record.final_log.is_none() {
+                record.membership = if record.latest == slot && !record.has_resigned {
                     record.membership.reelected(state.state(), now)
                 } else {
                     Membership::new(state.state(), now)
                 };
                 record.latest = slot;
-                record.final_log = None;
+                record.has_resigned = false;
                 record.progress = Progress::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
@@ -759,9 +772,7 @@ impl Monitor {
             );
         } else {
             record.end_stall(slot, now, &mut self.stats);
-            if record.latest == slot {
-                record.final_log = Some(state.log());
-            }
+            record.has_resigned |= record.latest == slot;
         }
         let leader_epoch = self.partitions[partition].epochs[slot];
         let role = LocalRoleChange {
@@ -842,7 +853,7 @@ impl Monitor {
                 }
             }
             for update in std::mem::take(&mut self.isr_updates) {
-                let (leader, log) = self.latest_leader(view, update.partition);
+                let (leader, log) = view.latest_leader(update.partition);
                 let follower_state = |slot| {
                     view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config)
                 };
@@ -877,7 +888,7 @@ impl Monitor {
             .and_then(|times| times.into_iter().max())
             .map(|time| time.as_nanos());
         for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
-            if self.latest_leader(view, partition).1.log_end_offset > offset {
+            if view.latest_leader(partition).1.log_end_offset > offset {
                 self.stats.consumers.gap_max_ns = self
                     .stats
                     .consumers

@@ -19,7 +19,7 @@ use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
 use crate::protocol::node::Replica;
-use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
+use crate::protocol::node::{Config, REPLICAS_MAX, clock_ms};
 use crate::protocol::profile::Defect;
 use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
@@ -41,8 +41,8 @@ pub(super) struct PartitionRecord {
     pub epochs: [i32; REPLICAS_MAX],
     /// The replica that began to lead in the highest epoch.
     pub latest: ReplicaSlot,
-    /// The log of `latest` when it resigned; `None` while it leads.
-    pub final_log: Option<LogOffsets>,
+    /// `latest` no longer leads.
+    pub has_resigned: bool,
     /// The leader that the controller has chosen. It may not be leading yet.
     pub leader: Option<ReplicaSlot>,
     pub leader_epoch: i32,
@@ -165,19 +165,6 @@ pub(super) fn lag_ms(follower: FollowerState, now: SimTime) -> Option<TimeMs> {
 }
 
 impl Monitor {
-    /// The replica that began to lead in the highest epoch, and its log as a leader.
-    pub(crate) fn latest_leader(
-        &self,
-        view: &View<'_>,
-        partition: PartitionIndex,
-    ) -> (Host, LogOffsets) {
-        let record = &self.partitions[partition];
-        let log = record
-            .final_log
-            .unwrap_or(view.replica(partition, record.latest).log());
-        (view.config.partitions[partition].hosts[record.latest], log)
-    }
-
     pub(super) fn on_partition_changed(
         &mut self,
         partition: PartitionIndex,
@@ -536,7 +523,7 @@ impl Monitor {
                 self.check_properties(view, partition, at);
             }
             let record = &self.partitions[partition];
-            let (leader, log) = self.latest_leader(view, partition);
+            let (leader, log) = view.latest_leader(partition);
             let (leo, high_watermark) = (log.log_end_offset, log.high_watermark);
             replicas.clear();
             replicas.extend(
@@ -556,17 +543,18 @@ impl Monitor {
                         high_watermark: replica_log.high_watermark,
                         diverged,
                         known_leo: if leads { leo } else { follower.log_end_offset },
-                        lag_messages: if is_assigned && !leads {
-                            (leo - diverged.map_or(replica_log.log_end_offset, |(first, _)| first))
-                                .max(0)
+                        lag_messages: if is_assigned {
+                            view.follower_lag(
+                                view.replica_on(leader),
+                                view.replica(partition, slot),
+                            )
                         } else {
                             0
                         },
                         lag_ms: if leads {
                             Some(TimeMs::ZERO)
                         } else {
-                            lag_ms(follower, at)
-                                .filter(|_| is_assigned && record.final_log.is_none())
+                            lag_ms(follower, at).filter(|_| is_assigned && !record.has_resigned)
                         },
                         in_isr: record.isr.contains(slot),
                         is_assigned,

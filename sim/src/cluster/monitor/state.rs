@@ -107,7 +107,7 @@ impl Monitor {
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let (leader_host, _) = self.latest_leader(view, partition);
+        let (leader_host, _) = view.latest_leader(partition);
         let leader = view.replica_on(leader_host);
         let record = &mut self.partitions[partition];
         // The ISR of a replaced leader says nothing about the current one.

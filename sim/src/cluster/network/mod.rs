@@ -575,9 +575,14 @@ impl Network {
         })
     }
 
+    /// Whether messages pass in both directions between a node and a broker.
+    pub(crate) fn reaches(&self, from: Node, broker: BrokerId) -> bool {
+        let ends = [from, Node::Broker(self.brokers[broker].id)];
+        !self.is_stalled(&ends, &[FaultKind::Partition, FaultKind::LinkStall])
+    }
+
     pub(crate) fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
-        let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].id));
-        self.is_stalled(&ends, &[FaultKind::Partition, FaultKind::LinkStall])
+        !self.reaches(Node::Broker(self.brokers[follower].id), leader)
     }
 
     /// Whether a network partition separates a broker from the controller.

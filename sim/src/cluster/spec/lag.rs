@@ -12,7 +12,10 @@ use crate::protocol::share::ShareSettings;
 /// The mirrors and share groups of a cluster.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct LagSpec {
-    /// The interval at which lags are sampled; above 0 if there is a mirror or share group.
+    /// The interval at which the metrics compare reported lags with backlogs; above 0 if there is a
+    /// mirror or share group.
+    pub check_interval: SimDuration,
+    /// The interval at which observers get lags; also above 0. It changes no metric of lag.
     pub sample_interval: SimDuration,
     /// Observers get the lags of single partitions at most this often. They get every total.
     pub partition_interval: SimDuration,
@@ -94,6 +97,27 @@ pub struct MirrorSpec {
     pub gap_every: Option<u32>,
     /// Bytes of a record in the target; at least 1. `None` keeps the size that it has in the source.
     pub record_bytes: Option<u32>,
+}
+
+/// The offsets of a mirror's source that hold no record; see [`MirrorSpec::gap_every`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Gaps(pub Option<u32>);
+
+impl Gaps {
+    pub(crate) fn contains(self, offset: Offset) -> bool {
+        is_every_nth(self.0, offset)
+    }
+
+    /// Counts the offsets that hold a record. A reversed range has none.
+    pub(crate) fn records_in(self, offsets: std::ops::Range<Offset>) -> i64 {
+        let below = |end| end - self.0.map_or(0, |every| end / Offset::from(every));
+        below(offsets.end) - below(offsets.start.min(offsets.end))
+    }
+}
+
+/// Whether `offset` is the last of a block of `every` offsets. Always false if `every` is `None`.
+pub(crate) fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
+    every.is_some_and(|every| offset % Offset::from(every) == Offset::from(every) - 1)
 }
 
 /// A share group on all partitions of a topic.

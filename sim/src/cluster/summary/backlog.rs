@@ -75,7 +75,7 @@ pub struct Backlog {
     pub(crate) at: SimTime,
     /// The records that are still to be processed.
     pub records: i64,
-    /// The highest value of `records` in any sample.
+    /// The highest value of `records` at any time, also between samples.
     pub records_max: i64,
     /// See [`LagSample::processed`].
     pub(crate) processed: u64,
@@ -200,7 +200,6 @@ impl Backlog {
         self.at = at;
         self.records = records;
         self.processed = processed;
-        self.records_max = self.records_max.max(records);
         self.trend.add(at, records);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Backlog, Outlook};
-use crate::cluster::observer::{Accuracy, Event, LagParts, LagSample, Observer, QuietRises};
+use crate::cluster::observer::{Accuracy, LagParts, LagSample, QuietRises};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::share::ShareOffset;
 
@@ -40,7 +40,7 @@ pub struct LagCounts {
     pub rises: QuietRises,
 }
 
-/// The lags of a run. All values are as of the last lag sample.
+/// The lags of a run. All values are as of the last check of the lags.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct LagSummary {
     /// Each mirror and share group, by name.
@@ -49,9 +49,6 @@ pub struct LagSummary {
     pub groups: ShareCounts,
     /// By partition index: the records that no mirror reads, although one reads their topic.
     pub unread: BTreeMap<usize, i64>,
-    /// Copies of these fields of `LagSpec`.
-    pub(crate) partition_interval: SimDuration,
-    pub(crate) last_sample: SimTime,
 }
 
 /// The backlog and the reported lags of one mirror or share group.
@@ -63,8 +60,6 @@ pub struct ReaderSummary {
     pub partitions: Vec<PartitionLag>,
     /// The name and the counts of each of its lag rules. The first is `jira` or [`SHARE_RULE`].
     pub rules: Vec<(&'static str, LagCounts)>,
-    /// When observers last got the lags of its partitions.
-    emitted_at: SimTime,
 }
 
 /// One partition of a mirror or share group.
@@ -83,17 +78,10 @@ pub struct PartitionLag {
 }
 
 impl LagSummary {
-    /// Adds and emits one rule's samples of all partitions of a reader. `cycle` is the time that
+    /// Adds one rule's samples of all partitions of a reader. `cycle` is the time that
     /// the reader needs for one poll and its records.
-    pub(crate) fn report(
-        &mut self,
-        at: SimTime,
-        samples: &[LagSample<'_>],
-        cycle: SimDuration,
-        observer: &mut dyn Observer,
-    ) {
-        let mut total = (samples[1..].iter().copied()).fold(samples[0], LagSample::plus);
-        total.is_total = true;
+    pub(crate) fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
+        let total = LagSample::total(samples);
         let reader = match self.readers.get_mut(total.actor) {
             Some(reader) => reader,
             None => self.readers.entry(total.actor.into()).or_default(),
@@ -107,15 +95,6 @@ impl LagSummary {
         if index == 0 {
             reader.record(at, samples, cycle);
         }
-        let is_due = at - reader.emitted_at >= self.partition_interval
-            || [reader.emitted_at, self.last_sample].contains(&at);
-        if samples.len() > 1 && is_due {
-            reader.emitted_at = at;
-            for sample in samples {
-                observer.emit(at, Event::Lag(sample));
-            }
-        }
-        observer.emit(at, Event::Lag(&total));
     }
 
     /// Returns the counts of a lag rule, such as `jira` or [`SHARE_RULE`], over all readers.

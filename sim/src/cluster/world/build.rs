@@ -142,6 +142,7 @@ impl Cluster {
                 .iter()
                 .map(|broker| Machine::new(broker, &spec.replication, check_period, &streams))
                 .collect(),
+            leaders: vec![Default::default(); config.partitions.len()],
             monitor: Monitor::new(spec, &config, &brokers),
             races: streams.stream("controller", "races"),
             timestamps: Timestamps::new(spec),
@@ -167,6 +168,7 @@ impl Cluster {
                 .collect(),
             environment,
         };
+        cluster.start_lag_timers();
         for index in 0..spec.lag.share_groups.len() as u16 {
             cluster.share(&mut NoObserver, |groups, cx| {
                 groups.push(ShareGroup::new(index, spec, &streams, cx))

@@ -210,7 +210,7 @@ impl Cluster {
                 && let Some(&host) = self.config.partitions[partition]
                     .hosts
                     .iter()
-                    .find(|host| monitor.ids[host.broker] == broker)
+                    .find(|host| self.spec.brokers[host.broker].id == broker)
             {
                 for fault in &mut self.faults {
                     fault.on_log_end(now, host, end);
@@ -232,13 +232,7 @@ impl Cluster {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
             BrokerRef::LeaderOf { topic, partition } => {
                 let partition = self.spec.partition_index((topic, partition));
-                Some(
-                    self.environment
-                        .monitor
-                        .latest_leader(view!(self), partition)
-                        .0
-                        .broker,
-                )
+                Some(view!(self).latest_leader(partition).0.broker)
             }
             BrokerRef::Subject => fault.subject,
         }
@@ -425,7 +419,7 @@ impl Cluster {
             Hold => true,
             // The operator runs the commands.
             RollingRestart | BrokerReplacement => true,
-            DeleteRecords => self.reachable_leader(partition).is_some_and(|leader| {
+            DeleteRecords => self.serving_leader(partition).is_some_and(|leader| {
                 self.broker(leader.broker, observer, |broker, cx| {
                     broker.delete_records(leader.replica, cx)
                 });
@@ -439,7 +433,7 @@ impl Cluster {
                     > 0
             }
             DeleteCheckpoints => self.brokers[id].delete_checkpoints(),
-            EmptyIsrChange => self.reachable_leader(partition).is_some_and(|host| {
+            EmptyIsrChange => self.serving_leader(partition).is_some_and(|host| {
                 self.broker(host.broker, observer, |broker, cx| {
                     broker.propose_same_isr(host.replica, cx)
                 })
@@ -603,11 +597,11 @@ impl Cluster {
         hosts.find(|host| host.broker == id)
     }
 
-    fn reachable_leader(&self, partition: PartitionIndex) -> Option<Host> {
-        self.environment
-            .monitor
-            .reachable_leader(view!(self), partition)
-            .ok()
+    /// Returns the leader in the controller's metadata, if it would handle an operator's request.
+    fn serving_leader(&self, partition: PartitionIndex) -> Option<Host> {
+        let leader = self.controller.state().partition(partition)?.leader?;
+        self.host_on(leader, partition)
+            .filter(|&it| view!(self).serves_as_leader(it))
     }
 
     fn is_responsive(&self, id: BrokerId) -> bool {

@@ -2,6 +2,7 @@
 
 mod build;
 mod fault;
+mod lag;
 mod operator;
 mod throttle;
 
@@ -11,7 +12,7 @@ use std::ops::Range;
 use self::fault::Fault;
 use self::operator::Operator;
 use crate::cluster::environment::Environment;
-use crate::cluster::event::{Event, NodeId, ShareEvent};
+use crate::cluster::event::{Event, NodeId};
 use crate::cluster::lag::{LagActors, MirrorClients, MirrorTask, ShareContext, ShareGroup};
 use crate::cluster::network::{Envelope, HoldOutcome, Link, MessageId, Peer};
 use crate::cluster::observer::{self, Observer};
@@ -85,16 +86,17 @@ const UTILISATION_SAMPLES: u64 = 300;
 /// The most requests and events that may wait. Each takes up to 400 bytes.
 const BACKLOG_MAX: usize = 2_500_000;
 
-/// Borrows the fields of a [`View`](crate::cluster::monitor::View), so that the monitor stays
+/// Borrows the fields of a [`View`](crate::cluster::view::View), so that the monitor stays
 /// mutable.
 macro_rules! view {
     ($cluster:expr) => {
-        &$crate::cluster::monitor::View {
+        &$crate::cluster::view::View {
             config: &$cluster.config,
             history: &$cluster.arena.records.history,
             brokers: &$cluster.brokers,
             machines: &$cluster.environment.machines,
             network: &$cluster.environment.network,
+            leaders: &$cluster.environment.leaders,
         }
     };
 }
@@ -173,7 +175,6 @@ impl Cluster {
         };
         self.report_throttles(now, observer);
         self.read_backlog(now);
-        super::lag::find_unread(&self.spec, view!(self), &mut self.environment.monitor);
         // The consumers of mirrors come last. Their delays are reported as backlogs.
         let applications = &self.consumers[..self.consumers.len() - self.lag.mirrors.len()];
         let mut summary = self
@@ -356,16 +357,13 @@ impl Cluster {
             }
             Event::AwaitMessage(fault) => self.await_message(fault),
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
-            Event::MirrorStep(mirror) => self.step_mirror(mirror as usize, observer),
+            Event::MirrorStep(task) => self.mirror(task as usize, observer, MirrorTask::step),
             Event::Share(group, event) => {
                 let group = usize::from(group);
                 self.share(observer, |groups, cx| groups[group].on_event(event, cx));
-                if event == ShareEvent::SampleLag && group + 1 == self.lag.share_groups.len() {
-                    self.lag
-                        .copy_counters(&mut self.environment.monitor.stats.lag);
-                    self.lag.keep_batch_sizes(&mut self.arena.records);
-                }
             }
+            Event::CheckLags => self.check_lags(observer),
+            Event::SampleLags => self.sample_lags(observer),
         }
         self.settle(observer);
         self.check_invariants();
@@ -403,6 +401,9 @@ impl Cluster {
         self.environment
             .monitor
             .flush(view!(self), self.now(), observer);
+        if self.environment.monitor.has_stale_lags() {
+            self.measure_lags();
+        }
         if !self.environment.monitor.for_triggers.is_empty() {
             self.fire_triggers();
         }
@@ -599,18 +600,6 @@ impl Cluster {
             observer,
         };
         handler(&mut self.lag.share_groups, cx);
-    }
-
-    fn step_mirror(&mut self, index: usize, observer: &mut dyn Observer) {
-        if self.mirror(index, observer, MirrorTask::step) {
-            let tasks = index..index + self.lag.mirrors[index].spec.tasks as usize;
-            for task in tasks.clone() {
-                self.mirror(task, observer, MirrorTask::measure);
-            }
-            let (now, summary) = (self.now(), &mut self.environment.monitor.stats.lag);
-            MirrorTask::report(&self.lag.mirrors[tasks], now, summary, observer);
-            self.lag.keep_batch_sizes(&mut self.arena.records);
-        }
     }
 
     /// Returns the node with the largest backlog if the total exceeds `BACKLOG_MAX`.

@@ -1,14 +1,11 @@
 //! The consumer and the producer of a mirror's task.
 
-use std::ops::Range;
-
 use crate::cluster::event::NodeId;
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::timestamps::MirrorTimestamps;
+use crate::cluster::view::View;
 use crate::engine::SimTime;
 use crate::history::{RecordEvent, Stream};
-use crate::protocol::Offset;
-use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, Consumer};
 
 /// The clients that a mirror's handler drives, and the context that they need.
@@ -25,14 +22,10 @@ impl MirrorClients<'_> {
         self.cx.environment.scheduler.now()
     }
 
-    /// Returns the readable offsets of a partition's latest leader, and whether that is reachable.
-    /// Only measurements use this. The task learns about the source from its consumer.
-    pub(super) fn log_of(&self, partition: PartitionIndex) -> (Range<Offset>, bool) {
-        let (environment, monitor) = (&self.cx.environment, &self.cx.environment.monitor);
-        let view = &environment.view(self.config, self.cx.arena, self.brokers);
-        let (leader, log) = monitor.latest_leader(view, partition);
-        let offsets = view.replica_on(leader).log_start_offset()..log.high_watermark;
-        (offsets, monitor.reachable_leader(view, partition).is_ok())
+    pub(super) fn view(&self) -> View<'_> {
+        self.cx
+            .environment
+            .view(self.config, self.cx.arena, self.brokers)
     }
 
     /// Lets the consumer, whose index is `id`, fetch once.

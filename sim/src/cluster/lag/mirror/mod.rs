@@ -1,7 +1,6 @@
 //! A source task of MirrorMaker 2 (`MirrorSourceTask` in a `WorkerSourceTask`). It polls its
 //! partitions with one consumer, and passes the records to one producer.
 
-mod backlog;
 mod clients;
 mod partition;
 
@@ -10,13 +9,13 @@ use std::sync::Arc;
 
 pub(in crate::cluster) use self::clients::MirrorClients;
 use self::partition::MirrorPartition;
+use super::RETRY_BACKOFF;
 use super::timer_queue::TimerQueue;
-use super::{RETRY_BACKOFF, SampleTimes};
 use crate::cluster::event::Event;
 use crate::cluster::network::Network;
-use crate::cluster::observer::{self, Observer, TaskState};
-use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorSpec};
-use crate::cluster::summary::LagSummary;
+use crate::cluster::observer::{self, TaskState};
+use crate::cluster::reader_event::{MirrorSample, ReaderPartition};
+use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorSpec, Node};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::mirror::{LagRule, Reading};
@@ -38,8 +37,6 @@ enum Step {
     SampleReturns(Vec<Reading>),
     /// The source topics are deleted and recreated.
     Recreate,
-    /// The simulator compares each rule's lag with the true lag, for all tasks of the mirror.
-    SampleLag,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +58,6 @@ impl Step {
             Step::SampleArrives => "end-offset-read",
             Step::SampleReturns(_) => "end-offset-returns",
             Step::Recreate => "source-recreated",
-            Step::SampleLag => "sample",
         }
     }
 }
@@ -92,7 +88,8 @@ pub(in crate::cluster) struct MirrorTask {
     by_target: BTreeMap<u32, usize>,
     /// When it next repeats a request for end offsets. All failed requests share one retry.
     retry_at: SimTime,
-    samples: SampleTimes,
+    /// Its consumer, as faults name it.
+    client: Node,
     timers: TimerQueue<Step>,
     phase: Phase,
     /// The number of times that the task has stopped.
@@ -103,7 +100,7 @@ pub(in crate::cluster) struct MirrorTask {
     may_restart: bool,
     starts_at_end: bool,
     /// The normal time for one poll, and for sending its records.
-    cycle: SimDuration,
+    pub cycle: SimDuration,
 }
 
 impl MirrorTask {
@@ -123,13 +120,25 @@ impl MirrorTask {
             + round_trip(spec.producer as usize);
         (0..spec.tasks).map(move |number| {
             let copies = || cluster.copied_by(spec.producer + number);
+            let indices = (number as usize..).step_by(spec.tasks as usize);
+            let ids = indices.map(|index| ReaderPartition {
+                reader: mirror,
+                index,
+            });
             let mut task = MirrorTask {
                 spec: spec.clone(),
                 number,
-                partitions: Vec::from_iter(copies().map(|it| MirrorPartition::new(&spec, it))),
+                partitions: Vec::from_iter(
+                    ids.zip(copies())
+                        .map(|(id, it)| MirrorPartition::new(id, &spec, it)),
+                ),
                 by_target: copies().map(|it| it.1.partition).zip(0..).collect(),
                 retry_at: SimTime::ZERO,
-                samples: SampleTimes::of(cluster),
+                client: Node::Client(
+                    cluster.consumers[(spec.consumer + number) as usize]
+                        .name
+                        .clone(),
+                ),
                 timers: TimerQueue::default(),
                 phase: Phase::Sleeping,
                 generation: 0,
@@ -138,10 +147,6 @@ impl MirrorTask {
                 starts_at_end: client.mirror_starts_at_end(),
                 cycle,
             };
-            if number == 0 {
-                task.timers
-                    .add(task.samples.after(SimTime::ZERO), Step::SampleLag);
-            }
             task.set_first_timers(SimTime::ZERO);
             task.timers.add(SimTime::ZERO, Step::SampleSent);
             if let Some(at) = spec.source_recreated {
@@ -189,21 +194,19 @@ impl MirrorTask {
             .map(|it| (it.source.index(), it.first_needed()))
     }
 
-    /// Takes the next step. Returns whether it is time to sample the lag.
-    pub(crate) fn step(&mut self, clients: &mut MirrorClients<'_>) -> bool {
+    /// Takes the next step.
+    pub(crate) fn step(&mut self, clients: &mut MirrorClients<'_>) {
         let (now, step) = match self.timers.next() {
-            Some(Step::Task(generation, _)) if generation != self.generation => return false,
+            Some(Step::Task(generation, _)) if generation != self.generation => return,
             Some(step) => (clients.now(), step),
-            None => return false,
+            None => return,
         };
-        if clients.cx.environment.monitor.interest.messages {
-            let event = observer::Event::Mirror {
-                kind: step.name(),
-                actor: &self.spec.name,
-                task: self.number,
-            };
-            clients.cx.observer.emit(now, event);
-        }
+        let event = observer::Event::Mirror {
+            kind: step.name(),
+            actor: &self.spec.name,
+            task: self.number,
+        };
+        clients.cx.environment.trace(event, clients.cx.observer);
         let arrives = now + self.spec.source_latency;
         match step {
             Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
@@ -221,7 +224,10 @@ impl MirrorTask {
             Step::SampleArrives | Step::SampleReturns(_) if self.state() != TaskState::Running => {}
             // `KafkaConsumer.endOffsets` waits for all leaders.
             Step::SampleArrives => {
-                let ends = self.partitions.iter().map(|it| it.read_end(clients));
+                let ends = self
+                    .partitions
+                    .iter()
+                    .map(|it| it.read_end(Some(&self.client), clients));
                 match ends.collect() {
                     Some(ends) => self.timers.add(arrives, Step::SampleReturns(ends)),
                     None if now < self.retry_at => {}
@@ -240,37 +246,30 @@ impl MirrorTask {
                 .partitions
                 .iter_mut()
                 .for_each(|it| it.recreate(clients)),
-            Step::SampleLag => {
-                self.timers.add(self.samples.after(now), step);
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Reads the true state of its partitions for [`Self::report`].
-    pub(crate) fn measure(&mut self, clients: &mut MirrorClients<'_>) {
-        for it in &mut self.partitions {
-            it.measure(clients);
         }
     }
 
-    /// Reports the lag of all tasks of one mirror by each rule.
-    pub(crate) fn report(
-        tasks: &[Self],
-        at: SimTime,
-        summary: &mut LagSummary,
-        observer: &mut dyn Observer,
-    ) {
-        let (spec, mut samples) = (&tasks[0].spec, Vec::new());
-        for rule in 0..LagRule::ALL.len() {
-            samples.clear();
-            samples.extend((0..spec.partitions.len()).map(|index| {
-                let task = &tasks[index % tasks.len()];
-                task.partitions[index / tasks.len()].sample(task, rule, at)
-            }));
-            summary.report(at, &samples, tasks[0].cycle, observer);
-        }
+    /// Passes the latest polls to the lag rules, for [`Self::sample`]. This does not change the run.
+    pub(crate) fn take_empty_polls(&mut self, clients: &mut MirrorClients<'_>) {
+        self.partitions
+            .iter_mut()
+            .for_each(|it| it.take_empty_poll(clients));
+    }
+
+    /// See [`MirrorPartition::refresh`].
+    pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
+        self.partitions
+            .iter_mut()
+            .for_each(|it| it.refresh(clients));
+    }
+
+    /// Returns the state of a mirror's partition with this index. `tasks` are all tasks of the mirror.
+    pub(crate) fn sample(tasks: &[Self], index: usize) -> MirrorSample<'_> {
+        let task = &tasks[index % tasks.len()];
+        (
+            task.partitions[index / tasks.len()].view(),
+            (task.number, task.state()),
+        )
     }
 
     fn poll(&mut self, clients: &mut MirrorClients<'_>) {

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use self::member::Member;
 use self::partition::Partition;
 use self::requests::Waiting;
-use super::SampleTimes;
 use crate::cluster::environment::Environment;
 use crate::cluster::event::{Event, ShareEvent};
-use crate::cluster::monitor::View;
 use crate::cluster::observer::Observer;
+use crate::cluster::reader_event::{ReaderPartition, ShareView};
 use crate::cluster::spec::{ClusterSpec, ShareGroupSpec};
-use crate::engine::{SimTime, Stream, Streams};
+use crate::cluster::view::View;
+use crate::engine::{SimDuration, SimTime, Stream, Streams};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Arena, Broker, Config};
 
@@ -50,7 +50,6 @@ pub(in crate::cluster) struct ShareGroup {
     pub(super) partitions: Vec<Partition>,
     /// By broker: the requests without a response, in the order of their arrival.
     waiting: Vec<Vec<Waiting>>,
-    samples: SampleTimes,
 }
 
 impl ShareGroup {
@@ -63,8 +62,7 @@ impl ShareGroup {
     ) -> Self {
         let mut spec = cluster.lag.share_groups[usize::from(index)].clone();
         spec.settings = spec.settings.with_defects_of(&cluster.profile);
-        let (spec, samples) = (Arc::new(spec), SampleTimes::of(cluster));
-        cx.schedule(samples.after(cx.now), index, ShareEvent::SampleLag);
+        let (spec, reader) = (Arc::new(spec), usize::from(index));
         let indices = Vec::from_iter(cluster.partitions_of(spec.topic).map(PartitionIndex));
         let [mut random, mut epochs] = ["assignment", "session epochs"]
             .map(|purpose| streams.stream(&format!("share group {}", spec.name), purpose));
@@ -79,14 +77,11 @@ impl ShareGroup {
         ShareGroup {
             index,
             members: members.collect(),
-            partitions: Vec::from_iter(
-                indices
-                    .iter()
-                    .map(|&it| Partition::new(index, &spec, it, cx)),
-            ),
+            partitions: Vec::from_iter(indices.iter().zip(0..).map(|(&it, index)| {
+                Partition::new(ReaderPartition { reader, index }, &spec, it, cx)
+            })),
             waiting: vec![Vec::new(); cx.config.brokers],
             spec,
-            samples,
         }
     }
 
@@ -108,23 +103,26 @@ impl ShareGroup {
                     self.retry(broker, partition, cx);
                 }
             }
-            ShareEvent::SampleLag => self.sample(cx),
         }
     }
 
-    /// Compares the reported lags with the true ones.
-    fn sample(&mut self, cx: &mut ShareContext<'_>) {
-        cx.schedule(
-            self.samples.after(cx.now),
-            self.index,
-            ShareEvent::SampleLag,
-        );
-        let samples = Vec::from_iter(self.partitions.iter_mut().map(|it| it.sample(cx)));
-        let cycles = self.members.iter().map(|it| it.cycle(cx.now));
+    /// Lets each partition notice a new leader, also if no member fetches.
+    pub(crate) fn refresh(&mut self, cx: &mut ShareContext<'_>) {
+        for partition in &mut self.partitions {
+            partition.find_leader(cx);
+        }
+    }
+
+    /// Returns the state of its partition with this index.
+    pub(crate) fn view(&self, index: usize) -> ShareView<'_> {
+        self.partitions[index].view()
+    }
+
+    /// Returns the normal time for one poll and its records.
+    pub(crate) fn cycle(&self, now: SimTime) -> SimDuration {
+        let cycles = self.members.iter().map(|it| it.cycle(now));
         // A record may take two cycles, and waits for up to three writes with their responses.
-        let cycle = cycles.max().unwrap_or_default() + self.spec.write_latency * 3;
-        let summary = &mut cx.environment.monitor.stats.lag;
-        summary.report(cx.now, &samples, cycle, cx.observer);
+        cycles.max().unwrap_or_default() + self.spec.write_latency * 3
     }
 }
 

@@ -5,19 +5,16 @@
 //! The producer numbers its records from 0; see [`Stream`].
 
 mod meters;
-mod properties;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use self::meters::{Meter, reading};
-use self::properties::Conditions;
+use self::meters::reading;
 use super::MirrorClients;
-use super::backlog::Backlog;
-use crate::cluster::spec::MirrorSpec;
+use crate::cluster::reader_event::{ByRule, MirrorEvent, MirrorView, ReaderPartition};
+use crate::cluster::spec::{Gaps, MirrorSpec};
 use crate::engine::SimTime;
 use crate::history::{RecordEvent, Span, Stream};
-use crate::properties::lag::MirrorProgress;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, SourceTask};
 use crate::protocol::node::PollResult;
@@ -25,6 +22,7 @@ use crate::protocol::{Offset, TermId, TimeMs, UNKNOWN_OFFSET};
 
 #[derive(Clone, Debug)]
 pub(super) struct MirrorPartition {
+    id: ReaderPartition,
     pub source: PartitionIndex,
     /// The records that the producer sends to the target.
     pub stream: Stream,
@@ -39,22 +37,22 @@ pub(super) struct MirrorPartition {
     next_record: u64,
     /// The source has replaced the records in flight that have these numbers.
     replaced: BTreeSet<u64>,
-    /// The number of records that the target has acknowledged, with repeated ones.
-    acknowledged: u64,
-    backlog: Backlog,
-    /// The source offsets that the leader had at the last lag sample.
-    log: Range<Offset>,
-    meters: [Meter; LagRule::ALL.len()],
+    gaps: Gaps,
+    meters: ByRule<LagMeter>,
     /// The simulated offset that is offset 0 of the source.
     base: Offset,
-    conditions: Conditions,
     /// The task will never read again.
     has_ended: bool,
 }
 
 impl MirrorPartition {
-    pub(super) fn new(spec: &MirrorSpec, (source, stream): (PartitionIndex, Stream)) -> Self {
+    pub(super) fn new(
+        id: ReaderPartition,
+        spec: &MirrorSpec,
+        (source, stream): (PartitionIndex, Stream),
+    ) -> Self {
         MirrorPartition {
+            id,
             source,
             stream,
             task: SourceTask::start(None, 0),
@@ -63,19 +61,27 @@ impl MirrorPartition {
             flushed_offset: None,
             next_record: 0,
             replaced: BTreeSet::new(),
-            acknowledged: 0,
-            backlog: Backlog::new(spec),
-            log: 0..0,
-            meters: LagRule::ALL.map(|rule| Meter {
-                lag: LagMeter::new(rule, spec.lro_time_to_live.map(TimeMs::from)),
-                inputs: None,
-                rises: Default::default(),
-                has_restarted: false,
-            }),
+            gaps: Gaps(spec.gap_every),
+            meters: LagRule::ALL
+                .map(|rule| LagMeter::new(rule, spec.lro_time_to_live.map(TimeMs::from))),
             base: 0,
-            conditions: Conditions::default(),
             has_ended: false,
         }
+    }
+
+    pub(super) fn view(&self) -> MirrorView<'_> {
+        MirrorView {
+            task: &self.task,
+            meters: &self.meters,
+            flushed_offset: self.flushed_offset,
+        }
+    }
+
+    #[inline]
+    fn emit(&self, event: MirrorEvent, clients: &mut MirrorClients<'_>) {
+        let cx = &mut clients.cx;
+        cx.environment
+            .emit_mirror(self.id, event, self.view(), cx.observer);
     }
 
     /// Returns the lowest simulated offset that this task or a restarted one may read.
@@ -89,12 +95,9 @@ impl MirrorPartition {
 
     pub(super) fn recreate(&mut self, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
-        self.base = clients.log_of(self.source).0.end;
-        self.truncate_backlog(0);
-        for meter in &mut self.meters {
-            meter.inputs = None;
-            meter.rises.last = None;
-        }
+        self.base = clients.view().committed(self.source).end;
+        self.emit(MirrorEvent::Recreated(self.base), clients);
+        self.mark_replaced(0, clients);
         clients
             .consumer
             .seek(self.source, self.base + self.task.position());
@@ -138,11 +141,10 @@ impl MirrorPartition {
         }
         let to = to.max(0);
         if to < self.task.position() {
-            self.truncate_backlog(to);
+            self.mark_replaced(to, clients);
         } else if to > self.task.position() {
-            self.backlog.remove(self.task.position()..to);
-            // Before its first record a task only chooses where to start.
-            self.conditions.has_skipped |= self.next_record > 0;
+            let (offsets, has_sent) = (self.task.position()..to, self.next_record > 0);
+            self.emit(MirrorEvent::Skipped { offsets, has_sent }, clients);
         }
         self.task.reset(to);
         clients.emit(RecordEvent::MirrorMoved {
@@ -153,7 +155,7 @@ impl MirrorPartition {
 
     /// Gives the next record numbers to the records of a span of the source.
     fn forward(&mut self, span: Span, clients: &mut MirrorClients<'_>) {
-        let is_gap = |offset| self.backlog.is_gap(offset - self.base);
+        let is_gap = |offset| self.gaps.contains(offset - self.base);
         let mut start = span.start;
         while start < span.end {
             let end = (start..span.end)
@@ -181,8 +183,8 @@ impl MirrorPartition {
         while !offsets.is_empty() {
             let (end, bytes) = clients.cx.arena.records.equal_sizes(term, offsets.clone());
             let records = self
-                .backlog
-                .records(offsets.start - self.base..end - self.base);
+                .gaps
+                .records_in(offsets.start - self.base..end - self.base);
             let (target, bytes) = (self.stream.partition, self.record_bytes.unwrap_or(bytes));
             clients
                 .producer
@@ -197,51 +199,42 @@ impl MirrorPartition {
     }
 
     /// Records that the source has other records from `offset` on.
-    fn truncate_backlog(&mut self, offset: Offset) {
+    fn mark_replaced(&mut self, offset: Offset, clients: &mut MirrorClients<'_>) {
         let first = self.next_record - self.task.in_flight() as u64;
         for (record, (at, is_acknowledged)) in (first..).zip(self.task.in_flight_records()) {
             if at >= offset && !is_acknowledged {
                 self.replaced.insert(record);
             }
         }
-        self.backlog.restore_from(offset);
-        self.conditions.has_replaced = true;
+        self.emit(MirrorEvent::Replaced(offset), clients);
     }
 
     /// Runs the producer's callbacks for the records with these numbers.
     pub(super) fn acknowledge(&mut self, records: Range<u64>, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
-        self.acknowledged += records.end - records.start;
         let now = clients.now().into();
-        let mut passed = None;
         for record in records {
             let index = self.index_of(record);
             let offset = self.task.in_flight_offset(index);
-            self.conditions.has_reordered |= index > 0;
-            if !self.replaced.remove(&record) {
-                self.backlog.remove(offset..offset + 1);
-                if index == 0 {
-                    passed = Some(0..offset + 1);
-                }
-            }
+            let event = MirrorEvent::Acknowledged {
+                offset,
+                is_oldest: index == 0,
+                is_replaced: self.replaced.remove(&record),
+            };
+            self.emit(event, clients);
             self.task.acknowledged_at(index);
             for it in &mut self.meters {
-                it.lag.replicated(offset, now);
+                it.replicated(offset, now);
             }
         }
-        self.check_commit(clients);
-        // A new log can grow past the task's position unnoticed. The task will never copy those
-        // records, so the history checker counts them as skipped.
-        if let Some(offsets) = passed.filter(|_| self.conditions.has_replaced) {
-            self.backlog.remove(offsets);
-        }
+        self.emit(MirrorEvent::MayCommit, clients);
     }
 
     pub(super) fn flush(&mut self, clients: &mut MirrorClients<'_>) {
-        self.check_commit(clients);
+        self.emit(MirrorEvent::MayCommit, clients);
         self.flushed_offset = self.task.committable();
         for meter in &mut self.meters {
-            meter.lag.flushed(self.flushed_offset, clients.now().into());
+            meter.flushed(self.flushed_offset, clients.now().into());
         }
     }
 
@@ -254,20 +247,16 @@ impl MirrorPartition {
             .seek(self.source, self.base + self.task.position());
         self.next_record = clients.producer.records_accepted(self.stream.partition);
         self.replaced.clear();
-        self.backlog
-            .restore_from(self.flushed_offset.map_or(0, |it| it + 1));
+        self.emit(MirrorEvent::Stopped, clients);
         self.has_ended = is_final;
         self.task = SourceTask::start(self.flushed_offset, 0);
     }
 
     pub(super) fn start(&mut self, at_end: bool, clients: &mut MirrorClients<'_>) {
         for meter in &mut self.meters {
-            meter
-                .lag
-                .task_started(self.flushed_offset, clients.now().into());
-            meter.inputs = None;
-            meter.has_restarted = meter.lag.rule() != LagRule::Flushed;
+            meter.task_started(self.flushed_offset, clients.now().into());
         }
+        self.emit(MirrorEvent::Started, clients);
         let offset = match self.flushed_offset {
             // No log has this offset, so the consumer resets it.
             None if at_end => UNKNOWN_OFFSET,

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{Partition, ShareContext};
-use crate::cluster::lag::is_every_nth;
+use crate::cluster::spec::is_every_nth;
 use crate::engine::SimTime;
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
@@ -21,7 +21,7 @@ impl Partition {
     pub(crate) fn readable(
         &mut self,
         broker: BrokerId,
-        cx: &ShareContext<'_>,
+        cx: &mut ShareContext<'_>,
     ) -> Option<Range<Offset>> {
         if self.find_leader(cx) != Some(broker) || !self.leader.can_acquire() {
             return None;
@@ -136,7 +136,7 @@ impl Partition {
         if self.find_leader(cx) == Some(broker)
             && let Some(write) = self.leader.release_member(member)
         {
-            self.send(write, cx.now);
+            self.send(write, cx);
             self.flush(cx);
         }
     }
@@ -181,7 +181,7 @@ impl Partition {
         };
         let finished = batches.iter().filter(|batch| batch.types != [RELEASE]);
         self.counts.acknowledged += finished.map(|batch| batch.range.len() as u64).sum::<u64>();
-        self.send(write, cx.now);
+        self.send(write, cx);
         self.flush(cx);
         self.last_arrival + self.spec.write_latency
     }

@@ -4,31 +4,25 @@
 //! it.
 
 mod delivery;
-mod properties;
 
 use std::sync::Arc;
 
-use self::properties::Premises;
 use super::ShareContext;
 use super::writes::{WriteFaults, WriteOutcome};
-use crate::cluster::environment::Environment;
 use crate::cluster::event::ShareEvent;
 use crate::cluster::lag::RETRY_BACKOFF;
 use crate::cluster::lag::timer_queue::TimerQueue;
-use crate::cluster::observer::{Event, LagParts, LagSample, QuietRises};
+use crate::cluster::observer::Event;
+use crate::cluster::reader_event::{ReaderPartition, SharePartitionEvent, ShareView};
 use crate::cluster::spec::ShareGroupSpec;
-use crate::cluster::summary::{SHARE_RULE, ShareCounts};
+use crate::cluster::summary::ShareCounts;
 use crate::engine::SimTime;
-use crate::history::Evaluation;
-use crate::properties::Property;
-use crate::properties::lag::LagReport;
 use crate::protocol::client::OffsetReset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
-use crate::protocol::records::Records;
 use crate::protocol::share::{
-    MemberId, PersisterError, RecordState, ShareOffset, SharePartition, ShareState, StateSummary,
-    StateWrite, UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
+    MemberId, PersisterError, SharePartition, ShareState, StateSummary, StateWrite,
+    UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
 use crate::protocol::{Offset, TermId};
 
@@ -50,8 +44,6 @@ enum Step {
     SecondRead {
         read_at: SimTime,
         summary: StateSummary,
-        /// The true number of completed offsets at `read_at`.
-        completed: Offset,
     },
     FailOver,
     MoveLogStart(Offset),
@@ -75,17 +67,6 @@ impl Step {
     }
 }
 
-/// The lag that the group coordinator last reported, and when it read the inputs.
-#[derive(Clone, Copy, Debug, Default)]
-struct ReportedLag {
-    lag: Option<i64>,
-    summary_at: Option<SimTime>,
-    end_at: Option<SimTime>,
-    response: Option<ShareOffset>,
-    /// The end offset that was read, and the true lag below it when the summary was read.
-    truth: Option<(Offset, Offset)>,
-}
-
 /// The log of a partition's leader.
 #[derive(Clone, Copy, Debug)]
 struct Log {
@@ -96,7 +77,7 @@ struct Log {
 
 #[derive(Clone, Debug)]
 pub(in crate::cluster) struct Partition {
-    group: u16,
+    id: ReaderPartition,
     spec: Arc<ShareGroupSpec>,
     pub index: PartitionIndex,
     timers: TimerQueue<Step>,
@@ -123,22 +104,17 @@ pub(in crate::cluster) struct Partition {
     pub cached_offset: Option<Offset>,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
-    reported: ReportedLag,
-    rises: QuietRises,
     pub counts: ShareCounts,
     /// The active faults of writes to the share coordinator.
     pub faults: WriteFaults,
     /// The arrival time of the most recently sent write.
     last_arrival: SimTime,
-    premises: Premises,
-    /// The results of the current step's checks.
-    results: Vec<(Property, Evaluation)>,
 }
 
 impl Partition {
     /// Creates the partition and schedules its first steps.
     pub(super) fn new(
-        group: u16,
+        id: ReaderPartition,
         spec: &Arc<ShareGroupSpec>,
         index: PartitionIndex,
         cx: &mut ShareContext<'_>,
@@ -147,7 +123,7 @@ impl Partition {
             .share_groups
             .entry(index)
             .or_default()
-            .push(group);
+            .push(id.reader as u16);
         let persisted = if spec.offset_reset.is_some() {
             ShareState::initialized(0, UNINITIALIZED_OFFSET)
         } else if spec.written_before_upgrade {
@@ -156,7 +132,7 @@ impl Partition {
             ShareState::initialized(0, 0)
         };
         let mut this = Partition {
-            group,
+            id,
             spec: spec.clone(),
             index,
             timers: TimerQueue::default(),
@@ -179,15 +155,11 @@ impl Partition {
             first_offset: 0,
             cached_offset: None,
             lock_check_at: None,
-            reported: ReportedLag::default(),
-            rises: QuietRises::default(),
             counts: ShareCounts::default(),
             faults: WriteFaults::default(),
             last_arrival: SimTime::ZERO,
-            premises: Premises::default(),
-            results: Vec::new(),
         };
-        this.take_over();
+        this.take_over(cx);
         this.timers
             .add(SimTime::ZERO + spec.describe_interval, Step::FirstRead);
         for &at in &spec.fail_overs {
@@ -203,15 +175,31 @@ impl Partition {
         this
     }
 
-    /// Schedules the new steps, and reports the tested properties.
+    /// Schedules the new steps.
     fn flush(&mut self, cx: &mut ShareContext<'_>) {
         for at in self.timers.unscheduled.drain(..) {
-            cx.schedule(at, self.group, ShareEvent::Step(self.index));
+            cx.schedule(at, self.id.reader as u16, ShareEvent::Step(self.index));
         }
-        let monitor = &mut cx.environment.monitor;
-        for (property, evaluation) in self.results.drain(..) {
-            monitor.record(self.index, property, evaluation, cx.now, cx.observer);
+    }
+
+    pub(super) fn view(&self) -> ShareView<'_> {
+        ShareView {
+            leader: &self.leader,
+            persisted: self.summary(),
+            log_start: self.log_start(),
+            high_watermark: self.log.high_watermark,
+            truncated: self.truncated,
+            first_offset: self.first_offset,
+            starts_at_end: (!self.has_started || self.awaits_reset)
+                && self.persisted.start_offset() == UNINITIALIZED_OFFSET
+                && self.spec.offset_reset == Some(OffsetReset::Latest),
+            acknowledged: self.counts.acknowledged,
         }
+    }
+
+    fn emit(&self, event: SharePartitionEvent, cx: &mut ShareContext<'_>) {
+        cx.environment
+            .emit_share(self.id, event, self.view(), cx.observer);
     }
 
     fn trace(
@@ -220,32 +208,30 @@ impl Partition {
         records: Option<(MemberId, (Offset, Offset))>,
         cx: &mut ShareContext<'_>,
     ) {
-        if cx.environment.monitor.interest.messages {
-            let (member, offsets) = records.unzip();
-            let event = Event::Share {
-                kind,
-                actor: &self.spec.name,
-                partition: self.index.index(),
-                member,
-                offsets,
-            };
-            cx.observer.emit(cx.now, event);
-        }
+        let (member, offsets) = records.unzip();
+        let event = Event::Share {
+            kind,
+            actor: &self.spec.name,
+            partition: self.index.index(),
+            member,
+            offsets,
+        };
+        cx.environment.trace(event, cx.observer);
     }
 
     /// Moves to the newest leader and its log. Returns its broker, unless it no longer leads.
-    pub(super) fn find_leader(&mut self, cx: &ShareContext<'_>) -> Option<BrokerId> {
-        let (host, last) = cx.environment.monitor.latest_leader(&cx.view(), self.index);
+    pub(super) fn find_leader(&mut self, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
+        let (host, last) = cx.view().latest_leader(self.index);
         let broker = &cx.brokers[host.broker.index()];
         let replica = broker.replica(host.replica);
         let is_leading = broker.is_serving() && replica.state().is_leading();
-        let (records, end) = (&cx.arena.records, last.high_watermark);
+        let end = last.high_watermark;
         if is_leading {
             let process = (host.broker, broker.incarnation());
-            self.set_leader(process, replica, replica.log().high_watermark, records);
+            self.set_leader(process, replica, replica.log().high_watermark, cx);
         } else if replica.term() == self.log.term && end > self.log.high_watermark {
             // It committed more records before it stopped.
-            self.set_leader(self.led_by, replica, end, records);
+            self.set_leader(self.led_by, replica, end, cx);
         }
         is_leading.then_some(host.broker)
     }
@@ -256,11 +242,13 @@ impl Partition {
         process: (BrokerId, Generation),
         leader: &Replica,
         high_watermark: Offset,
-        records: &Records,
+        cx: &mut ShareContext<'_>,
     ) {
         if leader.term() != self.log.term {
             let end = self.log.high_watermark.min(leader.log().log_end_offset);
-            let difference = records
+            let difference = cx
+                .arena
+                .records
                 .history
                 .difference(self.log.term, leader.term(), end);
             self.truncated += self.log.high_watermark - difference.map_or(end, |it| it.start);
@@ -271,15 +259,14 @@ impl Partition {
             start: leader.log_start_offset(),
             high_watermark,
         };
-        self.premises.end_max = self.premises.end_max.max(self.log.high_watermark);
         if std::mem::replace(&mut self.led_by, process) != process {
-            self.take_over();
+            self.take_over(cx);
             self.awaits_reset = self.persisted.start_offset() == UNINITIALIZED_OFFSET;
         } else if !self.has_started || self.awaits_reset {
             // The reset policy applies to the log at the time of the first fetch.
-            self.read_state();
+            self.read_state(cx);
         } else if self.log_start() > log_start {
-            self.notice_log_start();
+            self.notice_log_start(cx);
         }
     }
 
@@ -288,11 +275,11 @@ impl Partition {
     }
 
     /// Tells the leader the log start offset, unless it has to find out by a fetch.
-    fn notice_log_start(&mut self) {
-        self.premises.log_start_max = self.premises.log_start_max.max(self.log_start());
+    fn notice_log_start(&mut self, cx: &mut ShareContext<'_>) {
         if !self.spec.settings.rules.notices_deletion_by_fetch() {
             self.leader.log_start_moved(self.log_start());
         }
+        self.emit(SharePartitionEvent::Moved, cx);
     }
 
     /// Returns the lowest offset that may still be delivered, also after a failover or an alteration.
@@ -315,13 +302,13 @@ impl Partition {
     }
 
     /// Starts a new leader epoch from the persisted state.
-    fn take_over(&mut self) {
+    fn take_over(&mut self, cx: &mut ShareContext<'_>) {
         self.leader_epoch += 1;
-        self.read_state();
+        self.read_state(cx);
     }
 
     /// The leader reads the persisted state.
-    fn read_state(&mut self) {
+    fn read_state(&mut self, cx: &mut ShareContext<'_>) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         self.cached_offset = None;
         // `SharePartition.startOffsetDuringInitialization`
@@ -336,69 +323,35 @@ impl Partition {
         if !self.has_started {
             self.first_offset = self.leader.start_offset();
         }
-        self.notice_log_start();
+        self.notice_log_start(cx);
     }
 
-    /// Returns the number of records below the high watermark `end` that may still be delivered.
-    /// Deleted records do not count.
-    fn true_lag(&self, end: Offset) -> Offset {
-        self.leader.undelivered_in(self.log_start()..end)
-    }
-
-    /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
-    fn truth_since_read(&self) -> Option<(Offset, Offset)> {
-        let (end, then) = self.reported.truth?;
-        // The share coordinator stores a write before the leader gets the response. So the lower
-        // bound counts records with a pending write as complete.
-        let written = end - self.leader.start_offset() - self.leader.delivery_complete_count();
-        Some((written.max(0).min(then), self.true_lag(end).max(then)))
-    }
-
-    pub(super) fn sample(&mut self, cx: &ShareContext<'_>) -> LagSample<'_> {
-        self.find_leader(cx);
-        let end = self.log.high_watermark;
-        let age = |read: Option<SimTime>| read.map(|read| (cx.now - read).into());
-        LagSample {
-            partition: Some(self.index.index()),
-            is_total: false,
-            actor: &self.spec.name,
-            rule: SHARE_RULE,
-            reported: self.reported.lag,
-            rises: self.rises,
-            truth: self.true_lag(end),
-            truth_since_read: self.truth_since_read(),
-            processed: self.counts.acknowledged,
-            end_age_ms: age(self.reported.end_at),
-            progress_age_ms: age(self.reported.summary_at),
-            parts: LagParts::Share {
-                leader: &self.leader,
-                persisted: self.summary(),
-                high_watermark: end,
-                truncated: self.truncated,
-                described: self.reported.response,
-                first_offset: self.first_offset,
-            },
-        }
+    /// Whether the group coordinator gets a response from the leader. The coordinator has no fixed
+    /// broker, so any other broker that reaches the leader can be it.
+    fn coordinator_reaches(leader: BrokerId, cx: &ShareContext<'_>) -> bool {
+        let mut others = (0..cx.brokers.len() as u16)
+            .map(BrokerId)
+            .filter(|&it| it != leader);
+        cx.brokers.len() == 1 || others.any(|it| !cx.environment.network.cannot_fetch(it, leader))
     }
 
     /// Takes the next step, or postpones it until the leader responds. Returns the broker whose
     /// waiting fetches may have records now.
     pub(super) fn on_timer(&mut self, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
-        let Environment {
-            machines, monitor, ..
-        } = &*cx.environment;
-        let leader = self.find_leader(cx).filter(|&it| !machines[it].is_paused());
+        let leader = self
+            .find_leader(cx)
+            .filter(|&it| !cx.environment.machines[it].is_paused());
         let step = self.timers.next()?;
         let is_possible = match step {
             Step::LockCheck => leader.is_some(),
             Step::FirstRead | Step::SecondRead { .. } => {
-                monitor.reachable_leader(&cx.view(), self.index).is_ok()
+                leader.is_some_and(|it| Self::coordinator_reaches(it, cx))
             }
             _ => true,
         };
         if is_possible {
             self.trace(step.name(), None, cx);
-            self.step(step, cx.now);
+            self.step(step, cx);
         } else {
             self.timers.add(cx.now + RETRY_BACKOFF, step);
         }
@@ -406,8 +359,8 @@ impl Partition {
         leader
     }
 
-    fn step(&mut self, step: Step, now: SimTime) {
-        let end = self.log.high_watermark;
+    fn step(&mut self, step: Step, cx: &mut ShareContext<'_>) {
+        let now = cx.now;
         match step {
             Step::WriteArrives { write, outcome } => {
                 let error = self.deliver(&write, outcome);
@@ -417,46 +370,40 @@ impl Partition {
                 );
             }
             Step::WriteResponse { write, error } => {
-                if self.complete_write(&write, error.is_none())
+                if self.complete_write(&write, error.is_none(), cx)
                     && error == Some(PersisterError::FencedStateEpoch)
                 {
-                    self.read_state();
+                    self.read_state(cx);
                 }
             }
-            Step::LockCheck => self.expire_locks(now),
+            Step::LockCheck => self.expire_locks(cx),
             Step::FirstRead => {
-                self.check_records();
+                self.emit(SharePartitionEvent::SummaryRead, cx);
                 self.timers.add(
                     now + self.spec.describe_gap,
                     Step::SecondRead {
                         read_at: now,
                         summary: self.summary(),
-                        completed: end - self.true_lag(end),
                     },
                 );
             }
-            Step::SecondRead {
-                read_at,
-                summary,
-                completed,
-            } => {
-                self.update_lag(summary, completed, read_at, end, now);
+            Step::SecondRead { read_at, summary } => {
+                self.describe(summary, cx);
                 // The second read may have waited for a leader.
                 self.timers.add(
                     now.max(read_at + self.spec.describe_interval),
                     Step::FirstRead,
                 );
             }
-            Step::FailOver => self.take_over(),
+            Step::FailOver => self.take_over(cx),
             Step::MoveLogStart(offset) => {
                 self.moved_log_start = self.moved_log_start.max(offset);
-                self.notice_log_start();
+                self.notice_log_start(cx);
             }
             Step::Alter(offset) => {
                 self.persisted.alter(offset);
-                self.premises.reset_max = self.premises.reset_max.max(offset);
-                self.premises.reset_at = Some(now);
-                self.read_state();
+                self.emit(SharePartitionEvent::Altered(offset), cx);
+                self.read_state(cx);
             }
         }
     }
@@ -476,52 +423,49 @@ impl Partition {
     ///
     /// Ignores the result and returns false if the leader epoch or the state epoch has changed.
     /// Write numbers restart in each epoch, so the number could now identify a different write.
-    fn complete_write(&mut self, write: &StateWrite, written: bool) -> bool {
-        self.premises.writes_in_flight -= 1;
+    fn complete_write(
+        &mut self,
+        write: &StateWrite,
+        written: bool,
+        cx: &mut ShareContext<'_>,
+    ) -> bool {
+        self.emit(SharePartitionEvent::WriteReturned, cx);
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
         if is_current {
-            let start = self.leader.start_offset();
-            let finished_end = self.end_of(RecordState::is_terminal);
             self.leader.complete_write(write.number, written);
-            self.check_advance(start, finished_end);
+            self.emit(SharePartitionEvent::WriteCompleted, cx);
         }
         is_current
     }
 
     /// The group coordinator has read the summary and the end offset, and reports the lag.
-    fn update_lag(
-        &mut self,
-        summary: StateSummary,
-        completed: Offset,
-        summary_at: SimTime,
-        end: Offset,
-        end_at: SimTime,
-    ) {
+    fn describe(&self, summary: StateSummary, cx: &mut ShareContext<'_>) {
         let is_lag_known =
             summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
-        let response = share_offset(Ok(summary), Some(end));
+        let response = share_offset(Ok(summary), Some(self.log.high_watermark));
         let lag = is_lag_known.then_some(response.lag);
-        if let Some(lag) = lag {
-            self.check_lag(LagReport { lag, end }, summary, summary_at);
-        }
-        self.reported = ReportedLag {
-            lag,
-            summary_at: Some(summary_at),
-            end_at: Some(end_at),
-            response: Some(response),
-            truth: Some((end, (end - completed).max(0))),
-        };
+        self.emit(
+            SharePartitionEvent::Described {
+                summary,
+                response,
+                lag,
+            },
+            cx,
+        );
     }
 
     /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
-    fn send(&mut self, write: StateWrite, now: SimTime) {
+    fn send(&mut self, write: StateWrite, cx: &mut ShareContext<'_>) {
         self.counts.writes += 1;
-        self.premises.writes_in_flight += 1;
         let (outcome, extra) = (self.faults.outcome(), self.faults.extra());
-        self.counts.writes_failed += u64::from(outcome != WriteOutcome::Arrives);
+        let will_fail = outcome != WriteOutcome::Arrives;
+        self.emit(SharePartitionEvent::WriteSent { will_fail }, cx);
+        self.counts.writes_failed += u64::from(will_fail);
         self.counts.writes_late += u64::from(!extra.is_zero());
         // No write overtakes another.
-        let arrives = self.last_arrival.max(now + self.spec.write_latency + extra);
+        let arrives = self
+            .last_arrival
+            .max(cx.now + self.spec.write_latency + extra);
         self.last_arrival = arrives;
         self.timers
             .add(arrives, Step::WriteArrives { write, outcome });
@@ -538,10 +482,11 @@ impl Partition {
         }
     }
 
-    fn expire_locks(&mut self, now: SimTime) {
+    fn expire_locks(&mut self, cx: &mut ShareContext<'_>) {
+        let now = cx.now;
         self.lock_check_at = None;
         while let Some(write) = self.leader.expire_lock(now.into()) {
-            self.send(write, now);
+            self.send(write, cx);
         }
         self.schedule_lock_check(now);
     }

@@ -2,16 +2,14 @@
 
 use std::ops::Range;
 
-use crate::cluster::lag::is_every_nth;
-use crate::cluster::spec::MirrorSpec;
+use crate::cluster::spec::{Gaps, MirrorSpec};
 use crate::properties::lag::MirrorProgress;
 use crate::protocol::Offset;
 
 /// Tracks which records of the source are copied. All offsets are source offsets.
 #[derive(Clone, Debug)]
 pub(super) struct Backlog {
-    /// Every Nth offset is a gap: it holds no record.
-    gap_every: Option<u32>,
+    gaps: Gaps,
     /// In ascending order. The ranges neither overlap nor touch, so normally there is one.
     copied: Vec<Range<Offset>>,
 }
@@ -19,27 +17,18 @@ pub(super) struct Backlog {
 impl Backlog {
     pub(crate) fn new(spec: &MirrorSpec) -> Self {
         Backlog {
-            gap_every: spec.gap_every,
+            gaps: Gaps(spec.gap_every),
             copied: Vec::new(),
         }
     }
 
     pub(crate) fn has_gaps(&self) -> bool {
-        self.gap_every.is_some()
-    }
-
-    /// Whether an offset holds no record.
-    pub(crate) fn is_gap(&self, offset: Offset) -> bool {
-        is_every_nth(self.gap_every, offset)
-    }
-
-    fn records_below(&self, end: Offset) -> Offset {
-        end - self.gap_every.map_or(0, |every| end / Offset::from(every))
+        self.gaps.0.is_some()
     }
 
     /// Removes records that the target has acknowledged, or that the task has skipped.
     pub(crate) fn remove(&mut self, Range { start, end }: Range<Offset>) {
-        let start = start - Offset::from(self.is_gap(start - 1));
+        let start = start - Offset::from(self.gaps.contains(start - 1));
         let first = self.copied.partition_point(|it| it.end < start);
         let after = self.copied.partition_point(|it| it.start <= end);
         if first == after {
@@ -62,8 +51,8 @@ impl Backlog {
 }
 
 impl MirrorProgress for Backlog {
-    fn records(&self, Range { start, end }: Range<Offset>) -> i64 {
-        self.records_below(end) - self.records_below(start.min(end))
+    fn records(&self, offsets: Range<Offset>) -> i64 {
+        self.gaps.records_in(offsets)
     }
 
     fn copied(&self) -> impl Iterator<Item = Range<Offset>> {
@@ -78,7 +67,7 @@ mod tests {
     #[test]
     fn acknowledgements_in_any_order_end_as_one_range() {
         let mut backlog = Backlog {
-            gap_every: Some(3),
+            gaps: Gaps(Some(3)),
             copied: Vec::new(),
         };
         let left = [6, 0, 3, 4, 1].map(|offset| {
