@@ -1,6 +1,6 @@
 //! The user's own ISR rules and invariants, as the input of a check.
 
-use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, Topic};
+use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, TimerPhases, Topic};
 use isrlab_scenarios::{InvariantFile, OwnRule, RuleFile, Scenario};
 use isrlab_sim::invariant::Invariant;
 
@@ -82,6 +82,7 @@ fn idle_cluster() -> ScenarioFile {
     ScenarioFile {
         title: "An idle cluster".into(),
         duration: Duration::from_millis(1_000),
+        timer_phases: Some(TimerPhases::Fixed),
         compare: vec!["equal-leo".into()],
         settings: Some(Settings::default().with("replica.fetch.wait.max.ms", "0s")),
         brokers: (1..=3).map(broker).collect(),

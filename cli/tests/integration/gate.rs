@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::common::{Got, Lab};
 
-fn lab() -> Lab {
+pub(crate) fn lab() -> Lab {
     let lab = Lab::new();
     for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/gate")).unwrap() {
         let file = file.unwrap();

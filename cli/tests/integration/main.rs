@@ -48,6 +48,8 @@ mod simulator;
 mod stories;
 mod sweep;
 mod sweep_output;
+mod timers;
 mod trace;
+mod true_lag;
 mod users_file;
 mod verdicts;

@@ -8,7 +8,7 @@ use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
     BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FaultTrigger, Node, PartitionRef,
-    PartitionStart, Retention,
+    PartitionStart, Retention, TimerPhases,
 };
 use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -131,6 +131,8 @@ impl Plan {
         check_faults(scenario, &spec)?;
         check_capacity(scenario, &spec)?;
         hide_socket_buffers(&mut spec);
+        // The real brokers and clients start just before the run.
+        spec.timer_phases = TimerPhases::Fixed;
         let mut simulation = Simulation::new(&spec, scenario.seed())?;
         // MirrorMaker 2 has its own clients. They are the last ones.
         if let Some(mirror) = spec.lag.mirrors.first() {
@@ -286,7 +288,6 @@ fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
         "service.time",
         "startup.time",
         "first.fetch",
-        "isr.check.phase",
         "isr.check.first",
         "heartbeat.phase",
     ];

@@ -192,6 +192,7 @@ impl Timeline {
              'record.bytes' = 100\nacks = 'all'\n'enable.idempotence' = false\nretries = 0\n'linger.ms' = 0\n"));
         format!(
             "title = 'counterexample'\nduration = '{}ms'\n'sample.every' = '{TICK_MS}ms'\ncompare = ['{}']\n\
+             'timer.phases' = 'fixed'\n\
              [settings]\n{sessions}\n'min.insync.replicas' = {}\n'unclean.leader.election.enable' = false\n\
              'replica.lag.time.max.ms' = {timeout}\n'replica.fetch.max.bytes' = 100\n\
              'replica.fetch.wait.max.ms' = {FETCH_WAIT_MS}\n'replica.fetch.backoff.ms' = {FETCH_WAIT_MS}\n\

@@ -6,7 +6,7 @@
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Link, PartitionChange,
-    Producer, ScenarioFile, Settings, Topic, TopicStart,
+    Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::StateQuantity;
@@ -76,6 +76,7 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
             SimDuration::from_micros(end)
         )),
         duration: micros(end),
+        timer_phases: Some(TimerPhases::Fixed),
         sample_every: Some(micros(sample_every)),
         compare: vec![profile.name().into()],
         settings: Some(

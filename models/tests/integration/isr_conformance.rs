@@ -7,7 +7,7 @@ use isrlab_models::isr::{
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec,
-    PartitionSpec, PartitionStart, ProducerSpec, TopicSpec,
+    PartitionSpec, PartitionStart, ProducerSpec, TimerPhases, TopicSpec,
 };
 use isrlab_sim::cluster::{Event, Interest, Observer, RunOptions, Step, StepKind};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
@@ -97,6 +97,7 @@ impl Shape {
             Start::Election => PartitionStart::Elected,
         };
         ClusterSpec {
+            timer_phases: TimerPhases::Fixed,
             controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
             outage_threshold: isrlab_sim::history::OUTAGE_THRESHOLD,
             checks_properties: false,

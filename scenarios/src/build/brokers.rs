@@ -137,7 +137,6 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
     set(&mut spec.service_time, table.service_time);
     set(&mut spec.io_threads, table.num_io_threads);
     set(&mut spec.first_fetch, table.first_fetch.map(Duration::time));
-    set(&mut spec.isr_check_phase, table.isr_check_phase);
     set(&mut spec.startup_time, table.startup_time);
     set(&mut spec.recovery_time, table.recovery_time);
     set(&mut spec.shutdown_time, table.shutdown_time);

@@ -78,6 +78,7 @@ pub(super) fn producers(
             ProducerSpec {
                 name,
                 partitioner,
+                is_clone: table.count > Some(1),
                 ..template.clone()
             }
         }));

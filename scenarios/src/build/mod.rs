@@ -30,8 +30,8 @@ use std::collections::{BTreeSet, HashSet};
 pub(crate) use expect::Origin;
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::spec::{
-    BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TopicSpec,
-    replicas_ever,
+    BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TimerPhases,
+    TopicSpec, replicas_ever,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::OUTAGE_THRESHOLD;
@@ -180,6 +180,7 @@ impl Blueprint {
             duration: self.file.duration.0,
             outage_threshold: (self.file.outage_threshold).map_or(OUTAGE_THRESHOLD, |it| it.0),
             brokers: self.brokers.clone(),
+            timer_phases: self.file.timer_phases.unwrap_or(TimerPhases::Random),
             topics: timestamps::topics_under(self, &settings, &cluster, &profile)?,
             producers: clients::producers_under(self, &profile)?,
             consumers: clients::consumers(self, &profile)?,

@@ -74,12 +74,9 @@ pub struct Broker {
     /// When its fetchers send their first fetch. Default: `"0s"`.
     #[serde(rename = "first.fetch")]
     pub first_fetch: Option<Duration>,
-    /// Shifts the ISR checks by this time. Default: `"0s"`.
-    #[serde(rename = "isr.check.phase")]
-    pub isr_check_phase: Option<Duration>,
     /// When the first ISR check runs.
     ///
-    /// The others follow, one every period. Default: one period after `isr.check.phase`.
+    /// The others follow, one every period. Default: set by `timer.phases`.
     #[serde(rename = "isr.check.first")]
     pub isr_check_first: Option<Duration>,
     /// Exact times, in rising order, at which its fetches reach the leader; link latency is ignored. A time is

@@ -47,6 +47,7 @@ pub use expect::*;
 pub use fault::*;
 pub use fuzz::*;
 use indexmap::IndexMap;
+pub use isrlab_sim::cluster::spec::TimerPhases;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 pub use link::*;
@@ -123,6 +124,10 @@ pub struct ScenarioFile {
     /// capacity, otherwise 1.
     #[serde(rename = "load.scale")]
     pub load_scale: Option<LoadScale>,
+    /// With `random`, the seed decides when each [periodic timer](limits.md#timers) first fires. With
+    /// `fixed`, they start with the run. Default: `"random"`.
+    #[serde(rename = "timer.phases")]
+    pub timer_phases: Option<TimerPhases>,
     /// Number of brokers, with ids from 1. Default: the `[[broker]]` tables.
     #[serde(rename = "brokers")]
     #[schemars(range(min = 1, max = BROKERS_MAX))]

@@ -70,6 +70,8 @@ struct Ramp {
 #[derive(Clone, Debug)]
 pub(crate) struct ArrivalSchedule {
     process: Process,
+    /// Added to each generated time. Recorded times stay as they are.
+    delay: SimDuration,
     until: SimTime,
 }
 
@@ -158,8 +160,21 @@ impl ArrivalSchedule {
         };
         ArrivalSchedule {
             process,
+            delay: SimDuration::ZERO,
             until: until.unwrap_or(SimTime::MAX),
         }
+    }
+
+    /// Delays a regular process. `delay` gets the time between two of its arrivals.
+    pub(crate) fn shift(&mut self, delay: impl FnOnce(SimDuration) -> SimDuration) {
+        self.delay = delay(match &self.process {
+            Process::Constant { interval, .. } => *interval,
+            Process::OnOff(bursts) => bursts.interval.min(bursts.cycle),
+            Process::Ramp(ramp) => {
+                SimDuration::from_nanos((1e9 / ramp.from_per_s.max(ramp.to_per_s)) as u64)
+            }
+            Process::Poisson(_) | Process::Paused(_) | Process::Recorded(_) => return,
+        });
     }
 
     #[inline]
@@ -172,6 +187,7 @@ impl ArrivalSchedule {
             Process::Ramp(ramp) => ramp.next(),
             Process::Recorded(arrivals) => return arrivals.next(),
         };
+        let at = at + self.delay;
         (at < self.until).then_some(RecordedArrival { at, records: None })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::event::Event;
 use super::network::Network;
 use super::sampler::Sampler;
-use super::spec::{BrokerSpec, ReplicationSettings};
+use super::spec::{BrokerSpec, ReplicationSettings, TimerPhases};
 use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
 use crate::protocol::node::{ConnectionId, Delay, Message};
 
@@ -45,6 +45,7 @@ impl Machine {
         spec: &BrokerSpec,
         settings: &ReplicationSettings,
         check_period: SimDuration,
+        phases: TimerPhases,
         streams: &Streams,
     ) -> Self {
         let actor = format!("broker {}", spec.id);
@@ -75,7 +76,7 @@ impl Machine {
             check_period,
             next_check: spec
                 .isr_check_first
-                .unwrap_or(SimTime::ZERO + spec.isr_check_phase + check_period),
+                .unwrap_or_else(|| phases.first(streams, &actor, "ISR check", check_period)),
         }
     }
 
@@ -169,6 +170,7 @@ mod tests {
             &spec,
             &profile.defaults,
             SimDuration::from_secs(10),
+            TimerPhases::Fixed,
             &Streams::new(1),
         )
     }

@@ -9,12 +9,13 @@ use super::environment::Environment;
 use super::event::Event;
 use super::network::Envelope;
 use super::observer::{self, Observer};
-use super::spec::{ClusterSpec, Partitioner};
+use super::spec::{ClusterSpec, Partitioner, TimerPhases};
 use super::summary::WaitEnd;
 use crate::engine::{self, SimTime, Streams};
 use crate::history::{Batch, Evidence, RecordEvent, Stream};
 use crate::protocol::client::{
-    self, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner, Timer,
+    self, FirstRefresh, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner,
+    Timer,
 };
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
@@ -99,18 +100,24 @@ impl Producer {
         let brokers = cluster.brokers.len();
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
         let settings = cluster.profile.with_client_defects(spec.settings);
+        let mut arrivals = ArrivalSchedule::new(&spec.arrivals, streams, &spec.name);
+        let phases = cluster.timer_phases;
+        if spec.is_clone {
+            arrivals.shift(|interval| phases.offset(streams, &spec.name, "arrivals", interval));
+        }
+        // Clones in step would send bursts to one broker after another.
+        let first_turn = if spec.scale > 1 || spec.is_clone && phases == TimerPhases::Random {
+            streams
+                .stream(&spec.name, "first partition")
+                .below(partitions.len() as u64) as u32
+        } else {
+            0
+        };
         Producer {
-            arrivals: ArrivalSchedule::new(&spec.arrivals, streams, &spec.name),
+            arrivals,
             records_per_arrival: spec.records_per_arrival,
             record_bytes: spec.record_bytes,
-            // With a coarse load, clones in step would send long bursts to one broker after another.
-            next_partition: partitions.start
-                + match spec.scale {
-                    1 => 0,
-                    _ => streams
-                        .stream(&spec.name, "first partition")
-                        .below(partitions.len() as u64) as u32,
-                },
+            next_partition: partitions.start + first_turn,
             sticky: match spec.partitioner {
                 Partitioner::Sticky(stickiness) => Some(Box::new(Sticky {
                     partitioner: StickyPartitioner::new(stickiness),
@@ -152,9 +159,10 @@ impl Producer {
         }
     }
 
-    pub(crate) fn start(&mut self, cx: &mut ProducerContext<'_>) {
+    /// Schedules its first arrival and its first metadata refresh.
+    pub(crate) fn start(&mut self, refresh: FirstRefresh, cx: &mut ProducerContext<'_>) {
         self.schedule_arrival(cx);
-        self.client.start(&mut self.sockets.effects(cx));
+        self.client.start(refresh, &mut self.sockets.effects(cx));
     }
 
     /// Returns the next partition in round-robin order.

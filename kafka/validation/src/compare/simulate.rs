@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec};
+use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec, TimerPhases};
 use isrlab_sim::cluster::{
     BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
     RunOptions,
@@ -73,7 +73,8 @@ pub(super) fn run(
 
 /// Keeps only the properties of brokers that can be set up, and draws their first ISR check and first fetch.
 ///
-/// The simulator itself draws the phases of heartbeats, session checks and ZooKeeper's ticks.
+/// The simulator itself draws the phases of heartbeats, session checks and ZooKeeper's ticks. The
+/// other timers keep fixed phases, because a recorded cluster and its clients have only just started.
 fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> ClusterSpec {
     let (settings, link) = (&spec.replication, &spec.links.follower);
     let check_period = spec
@@ -98,6 +99,7 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
     });
     ClusterSpec {
         brokers: brokers.collect(),
+        timer_phases: TimerPhases::Fixed,
         ..spec.clone()
     }
 }

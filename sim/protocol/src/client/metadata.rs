@@ -4,6 +4,16 @@
 //! newer. It is not Kafka's `metadata.version` feature level.
 
 use super::NONE;
+use crate::time::SimTime;
+
+/// The first metadata refresh of a client that is running when the simulation starts.
+#[derive(Clone, Copy, Debug)]
+pub struct FirstRefresh {
+    /// When its metadata reaches `metadata.max.age.ms`.
+    pub at: SimTime,
+    /// The index of the broker that it prefers among equally loaded ones. The others follow in turn.
+    pub broker: u16,
+}
 
 /// The leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ mod settings;
 mod timer;
 
 pub use batch::{ProducerBatch, RequestKind};
-pub use metadata::{Leader, VersionedLeaders};
+pub use metadata::{FirstRefresh, Leader, VersionedLeaders};
 pub use producer::{Producer, ProducerEffects, StickyPartitioner, Timer};
 pub(crate) use settings::setup_timeout;
 pub use settings::{

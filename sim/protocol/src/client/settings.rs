@@ -340,7 +340,7 @@ pub struct ConsumerSettings {
     pub retry_backoff: SimDuration,
     /// How often it asks for the leaders, even if nothing fails.
     #[serde(rename = "metadata.max.age.ms", with = "As::<Millis>")]
-    pub(crate) metadata_max_age: SimDuration,
+    pub metadata_max_age: SimDuration,
     /// The socket buffer of each connection.
     #[serde(rename = "receive.buffer.bytes", with = "As::<SocketBuffer>")]
     pub receive_buffer: u64,

@@ -11,7 +11,7 @@ use super::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchResult,
     Generation, Message, Socket, Timer,
 };
-use crate::client::{Deadline, Leader, OffsetReset, ProducerSettings};
+use crate::client::{Deadline, FirstRefresh, Leader, OffsetReset, ProducerSettings};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::ClientProfile;
@@ -165,6 +165,7 @@ impl Consumer {
         client: ClientProfile,
         pace: Pace,
         logs: &[(PartitionIndex, TermId, Offset)],
+        refresh: FirstRefresh,
         cx: &mut Context<'_>,
     ) -> Self {
         let metadata = cx.arena.metadata.newest();
@@ -197,7 +198,7 @@ impl Consumer {
             metadata_request: None,
             refresh_not_before: SimTime::ZERO,
             unchanged_responses: 0,
-            next_broker: 0,
+            next_broker: refresh.broker,
             refresh: Deadline::NONE,
         };
         for index in 0..logs.len() {
@@ -206,7 +207,7 @@ impl Consumer {
         for broker in consumer.brokers() {
             consumer.set_timer(broker, ConsumerTimer::Poll, cx.now, cx);
         }
-        consumer.refresh_at(cx.now + client.consumer.metadata_max_age, cx);
+        consumer.refresh_at(refresh.at, cx);
         consumer
     }
 

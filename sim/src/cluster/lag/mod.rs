@@ -14,7 +14,7 @@ use super::event::Event;
 use super::network::Network;
 use super::spec::{ClusterSpec, FaultSpec};
 use super::summary::LagSummary;
-use crate::engine::{Scheduler, SimDuration};
+use crate::engine::{Scheduler, SimDuration, Streams};
 use crate::protocol::records::Records;
 
 /// `retry.backoff.ms`: the time before a client retries.
@@ -29,8 +29,9 @@ pub(super) struct LagActors {
 }
 
 impl LagActors {
-    pub(crate) fn new(spec: &ClusterSpec, network: &Network) -> Self {
-        let mirrors = (0..spec.lag.mirrors.len()).flat_map(|it| MirrorTask::all(it, spec, network));
+    pub(crate) fn new(spec: &ClusterSpec, network: &Network, streams: &Streams) -> Self {
+        let mirrors =
+            (0..spec.lag.mirrors.len()).flat_map(|it| MirrorTask::all(it, spec, network, streams));
         LagActors {
             mirrors: mirrors.collect(),
             share_groups: Vec::new(),

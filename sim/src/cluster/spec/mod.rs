@@ -8,6 +8,7 @@
 mod capacity;
 mod fault;
 mod lag;
+mod phases;
 mod storage;
 mod validate;
 
@@ -16,6 +17,7 @@ use serde::Serialize;
 pub use capacity::*;
 pub use fault::*;
 pub use lag::*;
+pub use phases::TimerPhases;
 pub use storage::{Retention, StorageSpec};
 pub use validate::SpecError;
 
@@ -46,6 +48,8 @@ pub struct ClusterSpec {
     pub outage_threshold: SimDuration,
     /// The brokers; ids are unique.
     pub brokers: Vec<BrokerSpec>,
+    /// Whether the seed moves the periodic timers.
+    pub timer_phases: TimerPhases,
     /// The topics; names are unique.
     pub topics: Vec<TopicSpec>,
     /// The producers; names are unique.
@@ -285,8 +289,6 @@ pub struct BrokerSpec {
     pub io_threads: u32,
     /// When the broker's fetchers send their first fetch.
     pub first_fetch: SimTime,
-    /// The phase of the ISR check. The first check runs one period after this time.
-    pub isr_check_phase: SimDuration,
     /// Overrides the time of the first ISR check.
     pub isr_check_first: Option<SimTime>,
     /// Fixed times at which this broker's fetches reach their leaders, in ascending order.
@@ -327,7 +329,6 @@ impl BrokerSpec {
             service_time: Distribution::Constant(SimDuration::ZERO),
             io_threads: 8,
             first_fetch: SimTime::ZERO,
-            isr_check_phase: SimDuration::ZERO,
             isr_check_first: None,
             fetch_arrivals: None,
             clock: ClockSpec::default(),
@@ -427,6 +428,8 @@ pub struct ProducerSpec {
     pub partitioner: Partitioner,
     /// When the application passes records to it.
     pub arrivals: Arrivals,
+    /// Other producers have the same `arrivals`. Random phases shift each by a part of its interval.
+    pub is_clone: bool,
     /// The default number of records in one arrival; at least 1.
     pub records_per_arrival: u32,
     /// The size of one record including overhead; at least 1.
@@ -461,6 +464,7 @@ impl ProducerSpec {
             topic,
             partitioner: Partitioner::RoundRobin,
             arrivals,
+            is_clone: false,
             records_per_arrival: 1,
             record_bytes: 100,
             scale: 1,
@@ -501,7 +505,8 @@ pub struct ConsumerSpec {
 pub enum Partitioner {
     /// Always this one.
     Partition(usize),
-    /// Round-robin. It starts at partition 0, or at a random one if [`ProducerSpec::scale`] is above 1.
+    /// Round-robin. It starts at partition 0, or at a random one for a clone with random phases and
+    /// if [`ProducerSpec::scale`] is above 1.
     RoundRobin,
     /// One random partition at a time. It can split the records of an arrival.
     Sticky(Stickiness),

@@ -11,7 +11,7 @@ use crate::cluster::network::{Network, Peer};
 use crate::cluster::observer::{NoObserver, Observer};
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::{
-    ClusterSpec, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError,
+    ClusterSpec, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError, TimerPhases,
 };
 use crate::cluster::timestamps::Timestamps;
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
@@ -96,6 +96,14 @@ impl Cluster {
                 .stream("controller", "check phase")
                 .duration_up_to(period),
         ));
+        let phases = spec.timer_phases;
+        if phases == TimerPhases::Random {
+            controller.set_phases(|task, period| {
+                phases
+                    .first(&streams, "controller", task, period.to_duration())
+                    .into()
+            });
+        }
         controller.take_records();
         let offset = controller.next_offset() - 1;
         // The metadata version is this offset, but at least 1: clients use 0 for "no metadata".
@@ -129,7 +137,7 @@ impl Cluster {
                 )
             })
             .collect();
-        let lag = LagActors::new(spec, &network);
+        let lag = LagActors::new(spec, &network, &streams);
         let brokers: Vec<_> = (0..)
             .zip(replicas)
             .map(|(id, replicas)| Broker::running(BrokerId(id), replicas, &epochs, offset))
@@ -140,7 +148,9 @@ impl Cluster {
             machines: spec
                 .brokers
                 .iter()
-                .map(|broker| Machine::new(broker, &spec.replication, check_period, &streams))
+                .map(|broker| {
+                    Machine::new(broker, &spec.replication, check_period, phases, &streams)
+                })
                 .collect(),
             leaders: vec![Default::default(); config.partitions.len()],
             monitor: Monitor::new(spec, &config, &brokers),
@@ -183,6 +193,8 @@ impl Cluster {
     /// Connects the nodes, and schedules their first events.
     fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
         let observer = &mut NoObserver;
+        let first =
+            |actor: &str, timer, period| spec.timer_phases.first(streams, actor, timer, period);
         for (connection, link) in self
             .environment
             .network
@@ -192,21 +204,34 @@ impl Cluster {
             self.brokers[link.broker].accept(connection);
         }
         for (id, broker_spec) in (0..).map(BrokerId).zip(&spec.brokers) {
+            let (actor, settings) = (format!("broker {}", broker_spec.id), &spec.replication);
             let random_phase = || {
                 streams
-                    .stream(&format!("broker {}", broker_spec.id), "heartbeat phase")
+                    .stream(&actor, "heartbeat phase")
                     .duration_up_to(self.config.heartbeat_interval())
             };
             let first_heartbeat =
                 SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(random_phase);
-            self.broker(id, observer, |broker, cx| broker.begin(first_heartbeat, cx));
-        }
-        for producer in &mut self.producers {
-            producer.start(&mut ProducerContext {
-                environment: &mut self.environment,
-                arena: &mut self.arena,
-                observer,
+            let checkpoint = first(
+                &actor,
+                "checkpoint",
+                settings.high_watermark_checkpoint_interval,
+            );
+            let cleanup = first(&actor, "retention", settings.log_retention_check_interval);
+            self.broker(id, observer, |broker, cx| {
+                broker.begin(first_heartbeat, checkpoint, cleanup, cx)
             });
+        }
+        for (producer, own) in self.producers.iter_mut().zip(&spec.producers) {
+            let refresh = spec.first_refresh(streams, &own.name, own.settings.metadata_max_age);
+            producer.start(
+                refresh,
+                &mut ProducerContext {
+                    environment: &mut self.environment,
+                    arena: &mut self.arena,
+                    observer,
+                },
+            );
         }
         for (id, consumer_spec) in (0..).zip(&spec.consumers) {
             let partitions: Vec<_> = match spec.lag.task_of_consumer(id) {
@@ -231,11 +256,13 @@ impl Cluster {
                 Some(_) => Pace::Polled,
                 None => Pace::PerRecord(consumer_spec.record_time),
             };
+            let max_age = consumer_spec.client.consumer.metadata_max_age;
+            let refresh = spec.first_refresh(streams, &consumer_spec.name, max_age);
             let effects = self
                 .environment
                 .effects(NodeId::Consumer(id), &self.config, observer);
             let consumer = effects.call(&mut self.arena, |cx| {
-                Consumer::new(id, link, consumer_spec.client, pace, &logs, cx)
+                Consumer::new(id, link, consumer_spec.client, pace, &logs, refresh, cx)
             });
             self.consumers
                 .push(consumer.starting_at(consumer_spec.start));

@@ -76,6 +76,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
                 ..BrokerSpec::new(id)
             })
             .collect(),
+        timer_phases: TimerPhases::Fixed,
         topics: vec![TopicSpec {
             name: "orders".into(),
             partitions: vec![PartitionSpec {

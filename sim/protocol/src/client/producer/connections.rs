@@ -45,7 +45,7 @@ pub(super) struct MetadataRefresh {
     /// Consecutive responses without a change.
     unchanged_responses: u32,
     /// The broker at which the next search for the least loaded broker starts.
-    next_broker: usize,
+    pub next_broker: usize,
     pub timer: Deadline,
 }
 

@@ -21,6 +21,7 @@ use self::blocked::BlockedQueue;
 use self::connections::{Connection, MetadataRefresh};
 use self::queue::PartitionQueues;
 pub use self::sticky::StickyPartitioner;
+use super::FirstRefresh;
 use super::batch::{BatchTable, ProducerBatch, RequestKind};
 use super::metadata::Leader;
 use super::settings::ProducerSettings;
@@ -206,13 +207,9 @@ impl Producer {
     }
 
     /// Starts the timer for `metadata.max.age.ms`.
-    pub fn start(&mut self, effects: &mut impl ProducerEffects) {
-        self.set_timer(
-            Timer::Metadata,
-            0,
-            effects.now() + self.settings.metadata_max_age,
-            effects,
-        );
+    pub fn start(&mut self, refresh: FirstRefresh, effects: &mut impl ProducerEffects) {
+        self.refresh.next_broker = refresh.broker.into();
+        self.set_timer(Timer::Metadata, 0, refresh.at, effects);
     }
 
     /// Handles a timer from [`ProducerEffects::schedule`].

@@ -3,6 +3,7 @@
 use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
 use crate::ProduceError::{self, *};
+use crate::client::FirstRefresh;
 use crate::client::{
     ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders,
 };
@@ -604,7 +605,13 @@ fn without_a_leader_records_wait_for_one() {
 #[test]
 fn metadata_is_refreshed_when_it_is_old() {
     let mut test = Test::new(&[0], |_| {});
-    test.producer.start(&mut test.world);
+    test.producer.start(
+        FirstRefresh {
+            at: SimTime::from_millis(300_000),
+            broker: 0,
+        },
+        &mut test.world,
+    );
     assert_eq!(test.until(299_999).actions(), []);
     assert_eq!(test.until(300_000).actions(), [asked(0)]);
     test.respond_with(0, None, 1);

@@ -96,6 +96,16 @@ impl KraftController {
         .min()
     }
 
+    /// See [`crate::controller::Controller::set_phases`].
+    pub(crate) fn set_phases(&mut self, first_ms: impl Fn(&str, TimeMs) -> TimeMs) {
+        let (tasks, settings) = (&mut self.tasks, self.settings);
+        let balance = tasks.balance_ms.and(settings.leader_balance_interval_ms);
+        tasks.balance_ms = balance.map(|period| first_ms("leader balancing", period));
+        if let Some(due_ms) = &mut tasks.unclean_ms {
+            *due_ms = first_ms("unclean election", settings.unclean_election_interval_ms);
+        }
+    }
+
     /// Runs a task if it is due, and returns when it is due next. `run` returns whether work
     /// remains; the task then continues after [`SHORT_DELAY_MS`].
     fn run_task(

@@ -9,7 +9,7 @@ use crate::controller::kraft::BrokerList;
 use crate::controller::{BrokerId, PartitionIndex};
 
 /// How often a broker checks whether to notify the controller.
-const CHECK_PERIOD_MS: TimeMs = TimeMs(2_500);
+pub(super) const CHECK_PERIOD_MS: TimeMs = TimeMs(2_500);
 /// A broker notifies when its ISRs have not changed for this time.
 const QUIET_MS: TimeMs = TimeMs(5_000);
 /// It also notifies when its last notification is this old.

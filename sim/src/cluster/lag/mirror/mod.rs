@@ -16,7 +16,7 @@ use crate::cluster::network::Network;
 use crate::cluster::observer::{self, TaskState};
 use crate::cluster::reader_event::{MirrorSample, ReaderPartition};
 use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorSpec, Node};
-use crate::engine::{Scheduler, SimDuration, SimTime};
+use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::mirror::{LagRule, Reading};
 use crate::protocol::node::PollResult;
@@ -31,8 +31,8 @@ const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 enum Step {
     /// A step of the task with this generation. It is ignored if that task has stopped.
     Task(u32, TaskStep),
-    /// The rule `end-offsets` requests the end offsets of the task's partitions.
-    SampleSent,
+    /// The rule `end-offsets` requests the end offsets of the task's partitions, and again at this time.
+    SampleSent(SimTime),
     SampleArrives,
     SampleReturns(Vec<Reading>),
     /// The source topics are deleted and recreated.
@@ -54,7 +54,7 @@ impl Step {
             Step::Task(_, TaskStep::Poll) => "poll",
             Step::Task(_, TaskStep::Flush) => "offset-flush",
             Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
-            Step::SampleSent => "end-offset-asked",
+            Step::SampleSent(_) => "end-offset-asked",
             Step::SampleArrives => "end-offset-read",
             Step::SampleReturns(_) => "end-offset-returns",
             Step::Recreate => "source-recreated",
@@ -109,6 +109,7 @@ impl MirrorTask {
         mirror: usize,
         cluster: &ClusterSpec,
         network: &Network,
+        streams: &Streams,
     ) -> impl Iterator<Item = Self> {
         let spec = Arc::new(cluster.lag.mirrors[mirror].clone());
         let client = cluster.consumers[spec.consumer as usize].client;
@@ -147,8 +148,13 @@ impl MirrorTask {
                 starts_at_end: client.mirror_starts_at_end(),
                 cycle,
             };
-            task.set_first_timers(SimTime::ZERO);
-            task.timers.add(SimTime::ZERO, Step::SampleSent);
+            let actor = format!("mirror {} task {number}", spec.name);
+            let first = |timer, period| cluster.timer_phases.first(streams, &actor, timer, period);
+            task.set_first_timers(SimTime::ZERO, first("offset flush", spec.flush_interval));
+            task.timers.add(
+                SimTime::ZERO,
+                Step::SampleSent(first("end offsets", spec.sample_interval)),
+            );
             if let Some(at) = spec.source_recreated {
                 task.timers.add(at, Step::Recreate);
             }
@@ -167,9 +173,9 @@ impl MirrorTask {
         self.timers.add(at, Step::Task(self.generation, step));
     }
 
-    fn set_first_timers(&mut self, now: SimTime) {
+    fn set_first_timers(&mut self, now: SimTime, flush_at: SimTime) {
         self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
-        self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
+        self.set_timer(flush_at, TaskStep::Flush);
     }
 
     fn is_running(&self) -> bool {
@@ -216,9 +222,10 @@ impl MirrorTask {
                 self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
             }
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
-            Step::SampleSent => {
+            Step::SampleSent(next) => {
                 self.timers.add(arrives, Step::SampleArrives);
-                self.timers.add(now + self.spec.sample_interval, step);
+                self.timers
+                    .add(next, Step::SampleSent(next + self.spec.sample_interval));
             }
             // The task computes `end-offsets`, so the request is dropped while the task is down.
             Step::SampleArrives | Step::SampleReturns(_) if self.state() != TaskState::Running => {}
@@ -394,7 +401,7 @@ impl MirrorTask {
         if self.phase == Phase::Stopped && self.faults == 0 {
             self.phase = Phase::Sleeping;
             self.seek(clients);
-            self.set_first_timers(clients.now());
+            self.set_first_timers(clients.now(), clients.now() + self.spec.flush_interval);
         }
     }
 }

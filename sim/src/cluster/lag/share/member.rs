@@ -13,6 +13,7 @@ use crate::cluster::observer::Event;
 use crate::cluster::spec::ShareGroupSpec;
 use crate::engine::{SimDuration, SimTime, Stream};
 use crate::protocol::Offset;
+use crate::protocol::client::FirstRefresh;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     Body, ConnectionState, Consumer, ConsumerTimer, Context, Generation, Message, Pace,
@@ -79,6 +80,7 @@ impl Member {
         id: u16,
         spec: &Arc<ShareGroupSpec>,
         assigned: Vec<PartitionIndex>,
+        refresh: FirstRefresh,
         cx: &mut ShareContext<'_>,
     ) -> Self {
         cx.schedule(spec.start, group, ShareEvent::Member(id));
@@ -106,7 +108,7 @@ impl Member {
             id,
             spec: spec.clone(),
             client: effects.call(cx.arena, |cx| {
-                Consumer::new(0, link, spec.client, pace, &[], cx)
+                Consumer::new(0, link, spec.client, pace, &[], refresh, cx)
             }),
             assigned,
             sessions: BTreeMap::new(),

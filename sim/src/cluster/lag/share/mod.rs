@@ -64,11 +64,18 @@ impl ShareGroup {
         spec.settings = spec.settings.with_defects_of(&cluster.profile);
         let (spec, reader) = (Arc::new(spec), usize::from(index));
         let indices = Vec::from_iter(cluster.partitions_of(spec.topic).map(PartitionIndex));
-        let [mut random, mut epochs] = ["assignment", "session epochs"]
-            .map(|purpose| streams.stream(&format!("share group {}", spec.name), purpose));
+        let actor = format!("share group {}", spec.name);
+        let describe_at =
+            cluster
+                .timer_phases
+                .first(streams, &actor, "describe", spec.describe_interval);
+        let [mut random, mut epochs] =
+            ["assignment", "session epochs"].map(|purpose| streams.stream(&actor, purpose));
         let assignment = assign(&spec, indices.clone(), &mut random);
         let members = (1..).zip(assignment).map(|(id, own)| {
-            let mut member = Member::new(index, id, &spec, own, cx);
+            let max_age = spec.client.consumer.metadata_max_age;
+            let refresh = cluster.first_refresh(streams, &format!("{actor} member {id}"), max_age);
+            let mut member = Member::new(index, id, &spec, own, refresh, cx);
             if spec.start == SimTime::ZERO {
                 member.resume_sessions(&mut epochs, cx);
             }
@@ -78,7 +85,13 @@ impl ShareGroup {
             index,
             members: members.collect(),
             partitions: Vec::from_iter(indices.iter().zip(0..).map(|(&it, index)| {
-                Partition::new(ReaderPartition { reader, index }, &spec, it, cx)
+                Partition::new(
+                    ReaderPartition { reader, index },
+                    &spec,
+                    it,
+                    describe_at,
+                    cx,
+                )
             })),
             waiting: vec![Vec::new(); cx.config.brokers],
             spec,

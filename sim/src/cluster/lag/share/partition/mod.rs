@@ -117,6 +117,7 @@ impl Partition {
         id: ReaderPartition,
         spec: &Arc<ShareGroupSpec>,
         index: PartitionIndex,
+        describe_at: SimTime,
         cx: &mut ShareContext<'_>,
     ) -> Self {
         cx.environment
@@ -160,8 +161,7 @@ impl Partition {
             last_arrival: SimTime::ZERO,
         };
         this.take_over(cx);
-        this.timers
-            .add(SimTime::ZERO + spec.describe_interval, Step::FirstRead);
+        this.timers.add(describe_at, Step::FirstRead);
         for &at in &spec.fail_overs {
             this.timers.add(at, Step::FailOver);
         }

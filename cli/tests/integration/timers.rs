@@ -1,0 +1,147 @@
+//! Seeds move the periodic timers, unless a scenario pins them.
+
+use std::collections::BTreeSet;
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::RecordEvent;
+
+use crate::gate::{lab, run_in};
+use crate::true_lag::metrics;
+
+/// Returns the lowest and the highest value of a metric in 20 seeds.
+fn range(arguments: &str, name: &str) -> [f64; 2] {
+    let all = metrics(&format!("{arguments} --seeds 20"));
+    ["min", "max"].map(|it| all[name][it].as_f64().unwrap())
+}
+
+#[test]
+fn seeds_move_the_isr_check() {
+    let [min, max] = range("follower-cut.toml", "produce_wait_ms_max");
+    assert!((29_900.0..33_000.0).contains(&min), "{min}");
+    assert!((42_000.0..45_100.0).contains(&max), "{max}");
+    run_in(&lab(), "replay follower-cut.toml --strict --seeds 20").code(1);
+    let pinned = range(
+        "follower-cut.toml --set timer.phases=fixed",
+        "produce_wait_ms_max",
+    );
+    assert_eq!(pinned.map(|ms| (ms / 1e3).round()), [35.0; 2]);
+}
+
+#[test]
+fn a_metadata_refresh_ends_a_loss_early_in_some_seeds() {
+    let [min, max] = range("timer-phases.toml", "records_lost");
+    assert!(min < 100.0 && max > 240.0, "{min} to {max}");
+    let [min, _] = range("timer-phases.toml --set timer.phases=fixed", "records_lost");
+    assert!(min > 240.0, "{min}");
+}
+
+/// Collects the times after 0 of some events.
+struct Times(fn(&Event<'_>) -> bool, BTreeSet<SimTime>);
+
+impl Observer for Times {
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            messages: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if at > SimTime::ZERO && self.0(event) {
+            self.1.insert(at);
+        }
+    }
+}
+
+fn times(
+    phases: &str,
+    rest: &str,
+    seed: u64,
+    is_wanted: fn(&Event<'_>) -> bool,
+) -> BTreeSet<SimTime> {
+    let text = format!("title = 't'\nbrokers = 2\ntimer.phases = '{phases}'\n{rest}");
+    let scenario = Scenario::parse(&text, "t.toml").unwrap();
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+    let (mut run, mut times) = (
+        Simulation::new(&spec, seed).unwrap(),
+        Times(is_wanted, BTreeSet::new()),
+    );
+    run.run(&RunOptions::default(), &mut times, &mut |_| true)
+        .unwrap();
+    times.1
+}
+
+/// Asserts that the seed moves the first such event by much of its period, but only with random phases.
+#[track_caller]
+fn assert_moves(rest: &str, period_ms: u64, is_wanted: fn(&Event<'_>) -> bool) {
+    let [fixed, random] = ["fixed", "random"].map(|phases| {
+        let first = |seed| {
+            times(phases, rest, seed, is_wanted)
+                .first()
+                .unwrap()
+                .as_millis()
+        };
+        let all = BTreeSet::from_iter((1..=8).map(first));
+        all.last().unwrap() - all.first().unwrap()
+    });
+    assert!(
+        fixed < period_ms / 20 && random > period_ms / 4,
+        "{fixed} and {random}"
+    );
+}
+
+#[test]
+fn seeds_move_leader_balancing() {
+    for profile in ["kafka-2.5", "kafka-4.4"] {
+        let rest = format!(
+            "duration = '400s'\ncompare = '{profile}'\ntopic = [{{ name = 't', replicas = [1, 2] }}]
+             fault = [{{ name = 'f', kind = 'crash', broker = 1, at = '1s', restart.after = '30s' }}]"
+        );
+        assert_moves(
+            &rest,
+            300_000,
+            |it| matches!(it, Event::Change(Change::Election(it)) if it.to == Some(1)),
+        );
+    }
+}
+
+#[test]
+fn seeds_move_retention_checkpoints_and_offset_flushes() {
+    let rest = "duration = '330s'
+        topic = [{ name = 't', replicas = [1], retention.ms = 1000, segment.ms = 1000 }, { name = 'u', replicas = [2] }]
+        producer = [{ name = 'p', topic = 't', rate = '1/s' }]
+        mirror = [{ name = 'm', source = 't', target = 'u' }]";
+    assert_moves(rest, 300_000, |it| {
+        matches!(it, Event::Record(RecordEvent::Expired { .. }))
+    });
+    assert_moves(rest, 5_000, |it| {
+        matches!(it, Event::Record(RecordEvent::Checkpointed { broker: 1 }))
+    });
+    assert_moves(rest, 60_000, |it| {
+        matches!(
+            it,
+            Event::Mirror {
+                kind: "offset-flush",
+                ..
+            }
+        )
+    });
+}
+
+#[test]
+fn clones_do_not_send_together() {
+    let rest = "duration = '5s'
+        topic = [{ name = 't', replicas = [1] }]
+        producer = [{ name = 'p', count = 10, arrivals = { rate = '1/s', until = '3s' } }]";
+    let appends = |phases| {
+        times(phases, rest, 1, |it| {
+            matches!(it, Event::Record(RecordEvent::Appended { .. }))
+        })
+        .len()
+    };
+    assert_eq!(["fixed", "random"].map(appends), [3, 30]);
+}

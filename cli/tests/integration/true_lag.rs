@@ -1,0 +1,101 @@
+//! Lags come from the logs, whoever fetches and however often the run is sampled.
+
+use std::collections::HashMap;
+
+use serde_json::Value;
+
+use crate::gate::{lab, run_in};
+
+/// Returns the statistics of each metric of a replay.
+pub(crate) fn metrics(arguments: &str) -> Value {
+    let got = lab().run_line(&format!(
+        "isrlab replay {arguments} --no-files --format json"
+    ));
+    got.json()["cells"][0]["metrics"].take()
+}
+
+fn metric(arguments: &str, name: &str) -> f64 {
+    metrics(arguments)[name]["max"].as_f64().unwrap()
+}
+
+#[test]
+fn the_lag_of_a_dead_follower_grows() {
+    // It misses 20 records per second for 110 s.
+    let lag = metric("dead-replica-lag.toml", "lag_messages_max");
+    assert!((2_200.0..=2_201.0).contains(&lag), "{lag}");
+    run_in(&lab(), "replay dead-replica-lag.toml --strict")
+        .code(1)
+        .out_has("lag = 501");
+}
+
+#[test]
+fn the_lag_of_a_consumer_grows_while_it_is_cut_off() {
+    for (cut_at, missed) in [("10s", 2_200.0), ("0s", 2_400.0)] {
+        let case = format!("cut-consumer.toml --set fault.f1.at={cut_at}");
+        let lag = metric(&case, "consumer_lag_max");
+        assert!((missed..=missed + 1.0).contains(&lag), "{lag}");
+        run_in(&lab(), &format!("replay {case} --strict")).code(1);
+    }
+}
+
+#[test]
+fn followers_do_not_lag_behind_a_leader_that_lost_its_log() {
+    let lab = lab();
+    lab.run_line(
+        "isrlab replay broker-killed --profile kafka-4.4 --set fault.killed.kind=disk-loss --out o",
+    );
+    let reader = csv::Reader::from_path(lab.path("o/timeline.csv")).unwrap();
+    let rows = reader
+        .into_deserialize::<HashMap<String, String>>()
+        .map(Result::unwrap);
+    let complete =
+        Vec::from_iter(rows.filter(|it| it["leo"] == "1500" && it["replica_leo"] == "1500"));
+    assert!(complete.len() > 10);
+    assert_eq!(complete.iter().find(|it| it["lag_messages"] != "0"), None);
+}
+
+#[test]
+fn a_share_group_reports_its_lag_while_the_producer_is_cut_off() {
+    let cases = ["share-cut-alone.toml", "share-cut-bystander.toml"].map(metrics);
+    assert_eq!(cases[0]["share_lag_last"]["max"], 0.0);
+    for name in ["share_lag_last", "share_lag_max", "share_backlog_max"] {
+        assert_eq!(cases[0][name], cases[1][name], "{name}");
+    }
+}
+
+#[test]
+fn a_request_for_end_offsets_needs_only_the_link_of_its_mirror() {
+    let highest = |cut| {
+        let case = format!("readers.toml --set fault.cut.from={cut} --set fault.cut.for=25s");
+        metric(&case, "mirror_lag_end_offsets_max")
+    };
+    // The mirror copies nothing in both cases. It only notices that if it reaches the source.
+    assert!(highest("m.producer") > 400.0);
+    assert!(highest("m.consumer") < 10.0);
+}
+
+#[test]
+fn the_sampling_interval_changes_no_lag() {
+    let [usual, others @ ..] = ["50ms", "7ms", "30s"]
+        .map(|every| metrics(&format!("readers.toml --set sample.every={every}")));
+    assert!(usual["mirror_backlog_max"]["max"].as_f64() >= Some(100.0));
+    let all = usual.as_object().unwrap();
+    for (name, value) in all.iter().filter(|(name, _)| *name != "events") {
+        others
+            .iter()
+            .for_each(|it| assert_eq!(&it[name], value, "{name}"));
+    }
+}
+
+#[test]
+fn a_short_peak_of_a_backlog_counts() {
+    // Each burst is read within milliseconds.
+    let all = metrics("readers.toml --set producer.p.rate=0.05/s --set producer.p.records=100");
+    for name in [
+        "mirror_backlog_max",
+        "share_backlog_max",
+        "consumer_lag_max",
+    ] {
+        assert_eq!(all[name]["max"], 100.0, "{name}");
+    }
+}

@@ -1,0 +1,70 @@
+//! When the periodic timers of a running cluster first fire.
+
+use super::ClusterSpec;
+use crate::engine::{SimDuration, SimTime, Streams};
+use crate::protocol::client::FirstRefresh;
+
+crate::protocol::named_enum! {
+    /// The phases of the periodic timers, except those of heartbeats and sessions.
+    pub enum TimerPhases: "kind of phases" {
+        /// The cluster has been running for an unknown time, so the seed decides each phase.
+        Random = "random",
+        /// Every timer starts with the run, and the clones of a producer send together.
+        Fixed = "fixed",
+    }
+}
+
+impl TimerPhases {
+    /// Returns a part of `period`, from 0 to just below it; always 0 with fixed phases. Each timer of
+    /// each actor has its own random stream.
+    pub(crate) fn offset(
+        self,
+        streams: &Streams,
+        actor: &str,
+        timer: &str,
+        period: SimDuration,
+    ) -> SimDuration {
+        match self {
+            TimerPhases::Fixed => SimDuration::ZERO,
+            TimerPhases::Random => {
+                let mut stream = streams.stream(actor, &format!("phase of {timer}"));
+                SimDuration::from_nanos(stream.below(period.as_nanos().max(1)))
+            }
+        }
+    }
+
+    /// Returns when a timer first fires: at most one `period` after time 0.
+    pub(crate) fn first(
+        self,
+        streams: &Streams,
+        actor: &str,
+        timer: &str,
+        period: SimDuration,
+    ) -> SimTime {
+        SimTime::ZERO + (period - self.offset(streams, actor, timer, period))
+    }
+}
+
+impl ClusterSpec {
+    /// Returns when a client first refreshes its metadata, and whose turn it then is. Kafka's
+    /// `NetworkClient.leastLoadedNode` starts its search at a random broker.
+    pub(crate) fn first_refresh(
+        &self,
+        streams: &Streams,
+        client: &str,
+        max_age: SimDuration,
+    ) -> FirstRefresh {
+        let broker = match self.timer_phases {
+            TimerPhases::Fixed => 0,
+            TimerPhases::Random => streams
+                .stream(client, "metadata broker")
+                .below(self.brokers.len() as u64),
+        };
+        FirstRefresh {
+            at: self
+                .timer_phases
+                .first(streams, client, "metadata refresh", max_age),
+            broker: broker as u16,
+        }
+    }
+}
