@@ -12,6 +12,7 @@ use super::observer::{self, Observer};
 use super::reader_event::{
     MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
+use super::summary::ProducerCount;
 use super::timestamps::Timestamps;
 use super::view::{LatestLeader, View};
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
@@ -98,6 +99,11 @@ impl Environment {
     ) {
         self.monitor
             .on_share_event(id, event, state, self.scheduler.now(), observer);
+    }
+
+    #[inline(always)]
+    pub(super) fn count(&mut self, count: ProducerCount) {
+        self.monitor.stats.count(count, self.scheduler.now());
     }
 
     /// Emits an event that only a trace of messages needs.

@@ -10,7 +10,7 @@ use super::event::Event;
 use super::network::Envelope;
 use super::observer::{self, Observer};
 use super::spec::{ClusterSpec, Partitioner, TimerPhases};
-use super::summary::WaitEnd;
+use super::summary::{ProducerCount, WaitEnd};
 use crate::engine::{self, SimTime, Streams};
 use crate::history::{Batch, Evidence, RecordEvent, Stream};
 use crate::protocol::client::{
@@ -336,15 +336,14 @@ impl ClientEffects<'_, '_> {
     }
 
     fn end_wait(&mut self, partition: u32, end: WaitEnd) {
-        let (now, ends) = (self.now, &mut self.stats().wait_ends);
-        if ends.len() < 100_000 {
-            ends.insert((partition as usize, now.as_nanos(), end));
-        }
+        self.count(ProducerCount::WaitEnded(partition, end));
     }
 
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
     fn count_failure(&mut self) {
-        self.stats().requests_failed += u64::from(self.sockets.callbacks.is_none());
+        if self.sockets.callbacks.is_none() {
+            self.count(ProducerCount::Failed);
+        }
     }
 
     #[inline(always)]
@@ -352,8 +351,9 @@ impl ClientEffects<'_, '_> {
         self.cx.observer.emit(self.now, event);
     }
 
-    fn stats(&mut self) -> &mut super::summary::RunSummary {
-        &mut self.cx.environment.monitor.stats
+    #[inline(always)]
+    fn count(&mut self, count: ProducerCount) {
+        self.cx.environment.count(count);
     }
 }
 
@@ -442,13 +442,12 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn created(&mut self) {
-        self.stats().requests += 1;
+        self.count(ProducerCount::Created);
     }
 
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.call_back(batch, None);
-        self.stats().requests_acked += 1;
-        self.stats().records_acked += u64::from(batch.records);
+        self.count(ProducerCount::Acknowledged(batch.records));
         self.emit(RecordEvent::Acknowledged {
             retries: batch.attempts,
             batch: self.records(batch),
@@ -456,7 +455,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
-        self.stats().produce_errors.count(error);
+        self.count(ProducerCount::Error(error));
         if error == ProduceError::RequestTimedOut {
             self.timed_out(batch.partition, "request.timeout.ms");
         }
@@ -473,7 +472,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn retries(&mut self) {
-        self.stats().request_retries += 1;
+        self.count(ProducerCount::Retried);
     }
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
@@ -493,7 +492,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn too_large(&mut self, setting: &'static str) {
-        *self.stats().too_large.entry(setting).or_default() += 1;
+        self.count(ProducerCount::TooLarge(setting));
     }
 
     fn refused(&mut self, partition: u32, records: u32) {
@@ -506,7 +505,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         } else {
             self.timed_out(partition, "max.block.ms");
         }
-        self.stats().requests += 1;
+        self.count(ProducerCount::Created);
         self.count_failure();
         self.emit(RecordEvent::Refused {
             stream: self.stream(partition),

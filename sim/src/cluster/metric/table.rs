@@ -122,7 +122,7 @@ metrics! {
         "Longest stall of a high watermark.";
     LagMessagesMax, "lag_messages_max", Some("MaxLag (records)"), Count, Max, EndOfLoad, Brokers, Unobserved, FETCHED,
         |s| signed(s.lag_messages_max),
-        "Largest follower lag seen by a leader, in records (`MaxLag`).";
+        "Most records of a leader's log that a follower lacked. Unlike Kafka's `MaxLag`, it also grows while the follower is down.";
     Requests, "requests", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
         |s| count(s.requests),
         "Produce requests created by producers.";
@@ -251,7 +251,7 @@ metrics! {
         "Times a consumer had to continue at an earlier offset.";
     ConsumerLagMax, "consumer_lag_max", None, Count, Max, EndOfLoad, Consumers, Unobserved, CONSUMED,
         |s| signed(s.consumers.lag_max),
-        "Largest lag of a consumer in a partition (`records-lag-max`).";
+        "Most committed records of a partition that a consumer had not read. Unlike `records-lag-max`, it also grows without fetches.";
     ConsumerCaughtUpMs, "consumer_caught_up_ms", None, Milliseconds, Mean, EndOfLoad, Consumers, Unobserved, CONSUMED,
         |s| s.consumers.caught_up_ns.map_or(never(s, end(s)), nanos),
         "Longest time from the start of a consumer until it had reached the high watermark of each partition once.";
@@ -498,10 +498,10 @@ const LAG_QUIET_RISES: &str =
 const LAG_QUIET_RISE_MAX: &str =
     "Largest rise of a partition's reported lag without new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";
-const BACKLOG_MAX: &str = "Largest sampled backlog of one mirror or share group, in records.";
+const BACKLOG_MAX: &str = "Largest backlog of one mirror or share group, in records.";
 const BACKLOG_GROWTH_PER_S: &str =
     "Change of the total backlog at the end, in records per second; 0 without a clear trend.";
 const BACKLOG_GONE_MS: &str = "Time from which the backlog has only records in flight. After the run's end it is a prediction.";
 const THROUGHPUT_PER_S: &str = "Records processed per second. Each mirror or share group counts from the first to the last time that it had any.";
-const PARTITION_BACKLOG_MAX: &str = "Largest sampled backlog in one partition, in records.";
+const PARTITION_BACKLOG_MAX: &str = "Largest backlog in one partition, in records.";
 const PARTITIONS_BEHIND: &str = "Partitions that are behind at the end.";

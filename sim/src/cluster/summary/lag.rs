@@ -197,20 +197,12 @@ impl LagCounts {
                 }
             }
         }
-        let error = total.reported.map_or(0, |lag| lag - total.truth);
         self.last = total.reported;
         self.rises = total.rises;
         self.is_partial = samples
             .iter()
             .any(|it| it.reported.is_none() && it.truth > 0);
-        self.add(&LagCounts {
-            samples: samples.len() as u64,
-            min: total.reported,
-            max: total.reported,
-            below_max: -error,
-            above_max: error,
-            ..LagCounts::default()
-        });
+        self.samples += samples.len() as u64;
     }
 
     fn add(&mut self, other: &LagCounts) {

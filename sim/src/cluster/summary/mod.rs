@@ -6,6 +6,7 @@ mod catch_up;
 mod invariant;
 mod lag;
 mod operation;
+mod producer;
 mod trend;
 
 pub use backlog::{Backlog, Outlook};
@@ -14,6 +15,7 @@ pub use catch_up::{CatchUp, Forecast};
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{LagCounts, LagSummary, PartitionLag, ReaderSummary, SHARE_RULE, ShareCounts};
 pub use operation::OperationSummary;
+pub(super) use producer::ProducerCount;
 pub(crate) use trend::Trend;
 
 use super::properties::PropertyHistory;

@@ -300,8 +300,10 @@ impl MirrorTask {
             return;
         }
         let (read_at, mut was_reset) = (clients.now() - self.spec.source_latency, false);
-        for index in clients.consumer.omitted_by(leader) {
-            self.partitions[index].empty_poll_at = Some(read_at);
+        let omitted = clients.consumer.omitted_by(leader);
+        let changed = omitted.filter(|&it| self.partitions[it].on_empty_poll(read_at));
+        for index in smallvec::SmallVec::<[_; 8]>::from_iter(changed) {
+            self.partitions[index].take_empty_poll(clients);
         }
         for result in results {
             was_reset |= self.partitions[result.index].on_polled(result, read_at, clients);

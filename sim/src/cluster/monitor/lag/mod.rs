@@ -4,11 +4,13 @@
 //! for a reader that sends no request, and no peak falls between two samples.
 
 mod backlog;
+mod extremes;
 mod mirror;
 mod share;
 
 use std::collections::BTreeSet;
 
+use self::extremes::Extremes;
 use self::mirror::MirrorRecord;
 use self::share::ShareRecord;
 use super::{Judge, Monitor, View};
@@ -36,37 +38,20 @@ enum Reader {
     Share(ReaderPartition),
 }
 
-/// A number of records, and its highest value so far.
-#[derive(Clone, Copy, Debug, Default)]
-struct Gauge {
-    value: i64,
-    max: i64,
-}
-
 /// The state of one mirror or share group.
 #[derive(Clone, Debug)]
 struct Backlogs<R> {
-    /// `records` and `gauges` are indexed by [`ReaderPartition::index`].
+    /// Indexed by [`ReaderPartition::index`].
     records: Vec<R>,
-    gauges: Vec<Gauge>,
-    total: Gauge,
+    extremes: Extremes,
 }
 
 impl<R> Backlogs<R> {
     fn new(records: impl Iterator<Item = R>) -> Self {
         let records = Vec::from_iter(records);
         Backlogs {
-            gauges: vec![Gauge::default(); records.len()],
+            extremes: Extremes::new(records.len()),
             records,
-            total: Gauge::default(),
-        }
-    }
-
-    fn set(&mut self, index: usize, backlog: i64) {
-        let change = backlog - self.gauges[index].value;
-        for gauge in [&mut self.gauges[index], &mut self.total] {
-            gauge.value += change;
-            gauge.max = gauge.max.max(gauge.value);
         }
     }
 }
@@ -193,7 +178,18 @@ impl Monitor {
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let record = &mut self.lags.mirrors[id.reader].records[id.index];
+        let mirror = &mut self.lags.mirrors[id.reader];
+        if matches!(
+            event,
+            MirrorEvent::Started | MirrorEvent::EndOffsetRead { .. }
+        ) {
+            for (rule, meter) in state.meters.iter().enumerate() {
+                mirror
+                    .extremes
+                    .set_reported(id.index, rule, meter.state().reported, now);
+            }
+        }
+        let record = &mut mirror.records[id.index];
         let (reported, partition) = (&mut self.reported, record.source);
         let changes_backlog = !matches!(event, MirrorEvent::EndOffsetRead { .. });
         record.on_event(
@@ -219,7 +215,11 @@ impl Monitor {
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let record = &mut self.lags.share_groups[id.reader].records[id.index];
+        let group = &mut self.lags.share_groups[id.reader];
+        if let SharePartitionEvent::Described { lag, .. } = event {
+            group.extremes.set_reported(id.index, 0, lag, now);
+        }
+        let record = &mut group.records[id.index];
         let (reported, partition) = (&mut self.reported, record.partition);
         let committed = self.partitions[partition].committed;
         record.on_event(
@@ -267,8 +267,12 @@ impl Monitor {
                     Reader::Consumer(_) => {
                         stats.consumers.lag_max = stats.consumers.lag_max.max(lag)
                     }
-                    Reader::Mirror(id) => lags.mirrors[id.reader].set(id.index, lag),
-                    Reader::Share(id) => lags.share_groups[id.reader].set(id.index, lag),
+                    Reader::Mirror(id) => lags.mirrors[id.reader]
+                        .extremes
+                        .set_backlog(id.index, lag, now),
+                    Reader::Share(id) => lags.share_groups[id.reader]
+                        .extremes
+                        .set_backlog(id.index, lag, now),
                 }
             }
         }
@@ -338,23 +342,20 @@ impl Monitor {
         observer.emit(at, observer::Event::Lag(&LagSample::total(samples)));
     }
 
-    /// Completes the summary of mirrors and share groups: their largest backlogs, and the partitions
+    /// Completes the summary of mirrors and share groups: their extremes, and the partitions
     /// that have records but no mirror, although another partition of their topic has one.
     pub(crate) fn summarise_lags(&mut self, spec: &ClusterSpec, view: &View<'_>) {
         let (lags, summary) = (&self.lags, &mut self.stats.lag);
-        let mut store = |name: &str, total: Gauge, gauges: &[Gauge]| {
+        let mut store = |name: &str, extremes: &Extremes| {
             if let Some(reader) = summary.readers.get_mut(name) {
-                reader.backlog.records_max = total.max;
-                for (partition, gauge) in reader.partitions.iter_mut().zip(gauges) {
-                    partition.backlog.records_max = gauge.max;
-                }
+                extremes.copy_to(reader);
             }
         };
         for (mirror, it) in spec.lag.mirrors.iter().zip(&lags.mirrors) {
-            store(&mirror.name, it.total, &it.gauges);
+            store(&mirror.name, &it.extremes);
         }
         for (group, it) in spec.lag.share_groups.iter().zip(&lags.share_groups) {
-            store(&group.name, it.total, &it.gauges);
+            store(&group.name, &it.extremes);
         }
         let copies = spec.lag.mirrors.iter().flat_map(|it| &it.partitions);
         let topics = BTreeSet::from_iter(copies.map(|&((topic, _), _)| topic));

@@ -35,6 +35,12 @@ impl MirrorPartition {
         self.emit(event, clients);
     }
 
+    /// Stores the time of a poll without records. Returns whether it can change a lag.
+    pub(crate) fn on_empty_poll(&mut self, read_at: SimTime) -> bool {
+        self.empty_poll_at = Some(read_at);
+        !std::mem::replace(&mut self.is_idle, true)
+    }
+
     /// Applies `empty_poll_at`. Call it before the state of the rules is read or changed.
     pub(crate) fn take_empty_poll(&mut self, clients: &mut MirrorClients<'_>) {
         if let (Some(at), end) = (self.empty_poll_at.take(), self.task.position()) {

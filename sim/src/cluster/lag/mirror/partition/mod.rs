@@ -28,8 +28,10 @@ pub(super) struct MirrorPartition {
     pub stream: Stream,
     pub task: SourceTask,
     /// When the leader last omitted the partition from a response, because it had no more records.
-    /// The rules get only the last of consecutive such polls, so idle partitions cost little.
-    pub empty_poll_at: Option<SimTime>,
+    /// The rules get only the first and last of consecutive such polls, so idle partitions cost little.
+    empty_poll_at: Option<SimTime>,
+    /// Nothing has happened since such a poll, so another one changes no lag.
+    is_idle: bool,
     record_bytes: Option<u32>,
     /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
@@ -57,6 +59,7 @@ impl MirrorPartition {
             stream,
             task: SourceTask::start(None, 0),
             empty_poll_at: None,
+            is_idle: false,
             record_bytes: spec.record_bytes,
             flushed_offset: None,
             next_record: 0,
@@ -112,6 +115,7 @@ impl MirrorPartition {
     ) -> bool {
         let PollResult { offsets, term, .. } = polled;
         self.take_empty_poll(clients);
+        self.is_idle = false;
         if offsets.start - self.base != self.task.position() {
             self.on_reset(offsets.start - self.base, clients);
             if offsets.is_empty() {
@@ -212,6 +216,7 @@ impl MirrorPartition {
     /// Runs the producer's callbacks for the records with these numbers.
     pub(super) fn acknowledge(&mut self, records: Range<u64>, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
+        self.is_idle = false;
         let now = clients.now().into();
         for record in records {
             let index = self.index_of(record);
@@ -256,6 +261,7 @@ impl MirrorPartition {
         for meter in &mut self.meters {
             meter.task_started(self.flushed_offset, clients.now().into());
         }
+        self.is_idle = false;
         self.emit(MirrorEvent::Started, clients);
         let offset = match self.flushed_offset {
             // No log has this offset, so the consumer resets it.
