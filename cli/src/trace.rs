@@ -110,6 +110,16 @@ struct Run {
 }
 
 impl Run {
+    /// Returns the end of the window in words. A run settles at a time that is not known in advance.
+    fn end_of(&self, filter: &Filter) -> String {
+        let to = *filter.window.end();
+        if to < self.spec.end_of_load() + self.spec.settling_limit() {
+            to.to_string()
+        } else {
+            "the end".to_owned()
+        }
+    }
+
     /// Passes the selected lines to `on_line` until it returns `false`. Fails if there is no line.
     fn trace(&self, filter: &Filter, mut on_line: impl FnMut(Line) -> bool) -> Result<(), Error> {
         let (wants_more, mut is_empty) = (Cell::new(true), true);
@@ -151,7 +161,7 @@ impl Run {
             return Ok(());
         }
         let from = filter.window.start();
-        let to = filter.window.end();
+        let to = self.end_of(filter);
         let noun = if filter.only_changes {
             "change"
         } else {
@@ -199,7 +209,7 @@ fn indexes(
 
 /// Builds the filter. With `--around`, this runs the simulation once to find the window.
 fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
-    let duration = run.spec.duration;
+    let duration = run.spec.duration + run.spec.settling_limit();
     let from = args.from.unwrap_or_default();
     let to = args.to.unwrap_or(duration);
     for (option, time) in [("from", from), ("to", to)] {
@@ -271,7 +281,8 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
     let profile = run.spec.profile.name();
     let seed = run.seed;
     let mut header = format!(
-        "{scenario} under {profile}, seed {seed}: from {from} to {to}\n{}\n",
+        "{scenario} under {profile}, seed {seed}: from {from} to {}\n{}\n",
+        run.end_of(filter),
         diagram.header()
     );
     let (mut written, mut lines) = (Ok(()), 0_u64);

@@ -130,10 +130,13 @@ impl Clip {
                 time: SimTime::from_nanos(from)..SimTime::from_nanos(until),
                 messages: Box::new(select),
             });
-        simulate(&spec, seed, Some(every), &mut log, &mut |_| {
-            !control.is_stopped()
-        })?
-        .ok_or(Error::Stopped)?;
+        // The page does not show how the run settles.
+        simulate(&spec, seed, Some(every), &mut log, &mut |now| {
+            now <= spec.end_of_load() && !control.is_stopped()
+        })?;
+        if control.is_stopped() {
+            return Err(Error::Stopped);
+        }
         log.sessions.retain(|id, _| self.brokers.contains(id));
         Ok(Frames::new(&log, &self.partitions, usize::MAX))
     }

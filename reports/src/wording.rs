@@ -61,6 +61,8 @@ fn subject(check: &Check) -> String {
 pub(crate) fn clause(check: &Check) -> String {
     let verb = match (check.kind, check.status) {
         (CheckKind::Start | CheckKind::Completion | CheckKind::Premise | CheckKind::Harm, _) => "",
+        (CheckKind::Settling, Status::Held) => "",
+        (CheckKind::Settling, _) => return "the run was cut short".to_owned(),
         (CheckKind::Fault, Status::Held) => " happened",
         (CheckKind::Fault, _) => " never happened",
         (CheckKind::Setting, _) => " is not used",

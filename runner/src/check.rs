@@ -29,6 +29,8 @@ pub enum CheckKind {
     Completion,
     /// A fault of the scenario happened.
     Fault,
+    /// The run was not cut short.
+    Settling,
     /// A setting of the user took effect.
     Setting,
     /// Another condition without which a pass means less.
@@ -249,8 +251,11 @@ impl Check {
             .unwrap_or("")
     }
 
-    /// Returns the explanation of the cause, in complete sentences; it is empty without a cause.
+    /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
     pub fn explanation(&self) -> &'static str {
+        if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
+            return "Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.";
+        }
         let cause = Cause::all().find(|cause| cause.name() == self.cause);
         cause.map_or("", |cause| cause.describe().1)
     }

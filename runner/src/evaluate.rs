@@ -1,7 +1,7 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{InvariantResult, LimitKind, MetricId, RunSummary};
+use isrlab_sim::cluster::{InvariantResult, LimitKind, MetricId, ReadAt, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Evaluation;
 use isrlab_sim::properties::Property;
@@ -209,17 +209,10 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
     let spec = &cell.spec;
     // Without a limit, only a fault keeps a replica behind.
     let has_limits = spec.has_limits() || !summary.bottlenecks().is_empty();
-    let records = &summary.history.records;
     let by_metric = HEADLINES.iter().filter_map(move |headline| {
         let harm = headline.harm.as_ref()?;
         let applies = match harm.trigger {
             MetricId::RecoveryNever | MetricId::CatchUpBytesLast => has_limits,
-            // With acks=0 no record waits in the producer, even if none reaches a broker.
-            MetricId::RecordsPending => {
-                records.delayed == 0
-                    && is_backed_up(summary)
-                    && records.pending > records.offered / 10
-            }
             _ => true,
         };
         (applies && value(harm.trigger)? > harm.threshold).then_some(headline.name())
@@ -233,7 +226,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
         .iter()
         .filter_map(|group| summary.lag.readers.get(&group.name));
     let others = [
-        (OVERLOAD, is_overloaded(summary)),
+        (OVERLOAD, is_overloaded(summary.at(ReadAt::EndOfLoad))),
         (
             "a controlled shutdown took more than a minute",
             summary.shutdown_max_ns > 60 * SECOND_NS,

@@ -24,6 +24,7 @@ mod plan;
 mod real;
 mod results;
 mod run;
+mod settling;
 pub mod shrink;
 mod statistic;
 pub mod stats;

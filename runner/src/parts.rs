@@ -263,7 +263,9 @@ impl<'a> Parts<'a> {
                 .filter(|cell| cell.number == number)
                 .map_or_else(|| plan.prepare(number), Ok)?;
             let mut reported_ns = 0;
+            let end_of_load = cell.spec.end_of_load();
             let mut keep_going = |now: SimTime| {
+                let now = now.min(end_of_load);
                 self.report(0, now.as_nanos().saturating_sub(reported_ns));
                 reported_ns = reported_ns.max(now.as_nanos());
                 !self.control.is_stopped()

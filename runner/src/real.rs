@@ -129,6 +129,9 @@ fn keep_observed(check: &mut Check) -> bool {
         check.cause.clear();
     }
     match check.kind {
+        // A real run only waits for its clients, so the simulation must show whether that is enough.
+        CheckKind::Settling if check.status == Status::Held => return false,
+        CheckKind::Settling => check.evidence.insert_str(0, "in the simulation, "),
         CheckKind::SelfCheck => return check.violation.is_some(),
         CheckKind::Harm => {
             return Headline::of_harm(&check.name)

@@ -114,8 +114,10 @@ impl CellResult {
         });
         // A run in which a fault did not happen is not worse than one in which it did.
         let is_unfinished = record.checks.iter().any(|check| {
-            matches!(check.kind, CheckKind::Completion | CheckKind::Premise)
-                && check.outcome(strict) >= Outcome::Skipped
+            matches!(
+                check.kind,
+                CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
+            ) && check.outcome(strict) >= Outcome::Skipped
         });
         let rank = if outcome >= Outcome::Failed || is_unfinished {
             outcome

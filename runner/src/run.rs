@@ -11,7 +11,7 @@ use isrlab_sim::cluster::{
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cell, Check, Outcome, RunError, Statistic, evaluate, unvalidated};
+use crate::{Cell, Check, Outcome, RunError, Statistic, evaluate, settling, unvalidated};
 
 /// A run that reached its end.
 pub struct Run {
@@ -32,6 +32,7 @@ impl Run {
         let mut checks = evaluate::checks(cell, expectations, &summary);
         checks.iter_mut().for_each(|check| cell.gate.apply(check));
         checks.extend(cell.gate.untested(checks.iter()));
+        checks.push(settling::check(cell, &summary, &checks));
         let record = RunRecord {
             cell: cell.number,
             seed,

@@ -1,7 +1,8 @@
 //! A cluster together with the checker of its history.
 
 use crate::cluster::{
-    Cluster, ClusterSpec, NoObserver, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee,
+    Cluster, ClusterSpec, CutShort, NoObserver, Observer, RunEnd, RunOptions, RunSummary,
+    SpecError, Tee,
 };
 use crate::confirm::{confirm_causes, fixes};
 use crate::engine::SimTime;
@@ -53,7 +54,8 @@ impl Simulation {
         self.cluster.checker_config()
     }
 
-    /// Runs to the end of the duration, including the events at that time.
+    /// Runs to the end of the duration, including the events at that time. The load then stops, and
+    /// the cluster settles. The observer gets the events of that phase, but no samples.
     ///
     /// `keep_going` is called regularly with the virtual time; `false` interrupts the run. A
     /// violated guarantee of Kafka does not stop the run. It is reported in
@@ -147,13 +149,31 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        let mut tee = Tee::new(&mut self.checker, observer);
-        let (end, mut summary) = self.cluster.run(options, &mut tee, keep_going);
-        let checker = &mut self.checker;
-        for (partition, at) in self.cluster.last_at_capacity(&summary).enumerate() {
+        let Simulation {
+            cluster, checker, ..
+        } = self;
+        let (mut end, mut now) = cluster.run(options, &mut Tee::new(checker, observer), keep_going);
+        cluster.report_throttled(now, &mut Tee::new(checker, observer));
+        let mut under_load = cluster.snapshot(now);
+        for (partition, at) in cluster.last_at_capacity(&under_load).enumerate() {
             checker.set_at_capacity(partition, at);
         }
-        summary.history = checker.finish(SimTime::from_nanos(summary.duration_ns));
+        under_load.history = checker.end_load(now);
+
+        let mut cut_short = Vec::new();
+        if end == RunEnd::Finished {
+            let settled = cluster.settle(checker, observer, keep_going);
+            (end, now, cut_short) = (settled.end, settled.at, settled.cut_short);
+        }
+        let totals = cluster.finish(now, &mut Tee::new(checker, observer));
+        let history = checker.finish(now);
+        cut_short.extend(history.open_outages.iter().copied().map(CutShort::Outage));
+        let summary = RunSummary {
+            history,
+            cut_short,
+            end_of_load: Some(Box::new(under_load)),
+            ..totals
+        };
         match summary.history.self_check_failure() {
             Some(&violation) => Err(Box::new(SelfCheckFailure { violation, summary })),
             None => Ok((end, summary)),

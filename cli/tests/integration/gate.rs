@@ -44,12 +44,12 @@ pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
 }
 
 #[track_caller]
-fn run(command: &str) -> Got {
+pub(crate) fn run(command: &str) -> Got {
     run_in(&lab(), &format!("{command} --no-files"))
 }
 
 /// Returns the maximum of a metric in the first cell.
-fn metric(command: &str, name: &str) -> f64 {
+pub(crate) fn metric(command: &str, name: &str) -> f64 {
     let json = lab()
         .run_line(&format!("isrlab {command} --no-files --format json"))
         .json();

@@ -43,6 +43,7 @@ mod rules;
 mod same_bytes;
 mod scope;
 mod settings;
+mod settling;
 mod shrink;
 mod simulator;
 mod stories;

@@ -195,14 +195,13 @@ impl<'a> Trigger<'a> {
         let acknowledged = (records.kept + records.lost).saturating_sub(records.stored);
         let mut summary = RunSummary {
             history: run.findings.clone(),
-            duration_ns: simulated.duration_ns,
+            duration_ns: self.cell.spec.duration.as_nanos(),
             events: simulated.events,
             requests: records.offered,
             requests_acked: acknowledged,
             records_acked: acknowledged,
             records_appended: acknowledged,
-            ends_before_change: simulated.ends_before_change,
-            ends_before_election: simulated.ends_before_election,
+            cut_short: simulated.cut_short.clone(),
             ..RunSummary::default()
         };
         summary.exercised.isr_checks = simulated.exercised.isr_checks;

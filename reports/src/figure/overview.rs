@@ -124,7 +124,7 @@ fn panel(run: &RunDetails) -> Panel {
             Some(ms(it.wait_mean()?.as_nanos()))
         }),
     ];
-    if run.summary.history.records.stuck > 0 {
+    if run.summary.history.records.pending > 0 {
         latencies.push(
             line(
                 run,

@@ -399,7 +399,8 @@ fn write_timestamps(
 
 /// Writes the rows that need the whole run.
 pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
-    for (time, it) in run.summary.history.overview.iter() {
+    let overview = &run.summary.history.overview;
+    for (time, it) in overview.iter().chain(overview.settling()) {
         rows.push(OverviewRow {
             time_ms: Millis(time.start),
             length_ms: Millis(time.end - time.start),

@@ -43,6 +43,8 @@ pub const THIN_FINDING: &str = "thin runs with a finding";
 pub(super) const FAILS: &str = "it fails the search if it is confirmed";
 /// The name of the check that counts the thin runs that ended in an error. Its evidence is the first error.
 pub const THIN_REFUSED: &str = "thin runs that could not be simulated";
+/// The name of the check that counts the runs that were cut short. `recovers` judges them.
+pub const CUT_SHORT: &str = "runs that were cut short";
 /// The name of the check of a run that ended in an error.
 const REFUSED: &str = "a scenario could not be simulated";
 /// Begins the evidence of a bug of isrlab that only a thin run had.
@@ -186,7 +188,7 @@ fn counter(name: &str, evidence: &str) -> Check {
 /// Whether a check only counts the runs of a search, and so tests nothing.
 pub fn is_counter(check: &Check) -> bool {
     check.kind == CheckKind::Premise
-        && [AS_WRITTEN, THIN, THIN_FINDING, THIN_REFUSED].contains(&check.name.as_str())
+        && [AS_WRITTEN, CUT_SHORT, THIN, THIN_FINDING, THIN_REFUSED].contains(&check.name.as_str())
 }
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
@@ -445,6 +447,9 @@ type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Simula
 fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> {
     match check.kind {
         CheckKind::Harm | CheckKind::Start => return None,
+        CheckKind::Settling => {
+            return (check.status != Status::Held).then(|| counter(CUT_SHORT, ""));
+        }
         CheckKind::Fault => {
             let fault = drawn
                 .file()

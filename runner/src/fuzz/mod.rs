@@ -11,7 +11,8 @@ mod search;
 mod thin;
 
 pub use campaign::{
-    AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, Example, PANIC, THIN_FINDING, THIN_REFUSED, is_counter,
+    AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, CUT_SHORT, Example, PANIC, THIN_FINDING, THIN_REFUSED,
+    is_counter,
 };
 pub(crate) use campaign::{Campaign, check};
 pub use corpus::{Corpus, Coverage, Visit};

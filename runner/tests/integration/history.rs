@@ -406,11 +406,8 @@ proptest! {
             delayed: late.len() as u64,
             duplicated: naive.duplicated,
             diverged: found.records.diverged,
-            stuck: found.records.stuck,
         };
         prop_assert_eq!(found.records, expected);
-        let overdue = waiting.iter().filter(|&&(producer, since)| end - since > spec.outage_threshold + linger(producer)).count();
-        prop_assert!((overdue..=waiting.len()).contains(&(found.records.stuck as usize)));
         prop_assert_eq!(found.outages.wait_max, waits.iter().map(|it| it.3 - it.2).max().unwrap_or_default());
         late.sort_unstable();
         late.dedup_by(|next, outage| {

@@ -81,10 +81,14 @@ pub struct ScenarioFile {
     pub summary: Option<String>,
     /// The background, in several lines. Default: nothing.
     pub about: Option<String>,
-    /// Length of the run in virtual time.
+    /// Length of the load in virtual time. The run then [settles](verdicts.md#runs-settle).
     ///
     /// Events at exactly this time still count.
     pub duration: NonZeroDuration,
+    /// Whether the scenario is meant to end during an outage, a backlog or an operation. It is then
+    /// not reported as [cut short](verdicts.md#runs-settle). Default: `false`.
+    #[serde(rename = "open.ended")]
+    pub open_ended: Option<bool>,
     /// Seed of all random draws. Default: `1`.
     #[schemars(range(max = i64::MAX))]
     pub seed: Option<u64>,

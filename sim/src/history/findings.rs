@@ -32,7 +32,7 @@ pub struct Findings {
     pub latency: LatencyQuantiles,
     /// The same for each `acks` setting that has any.
     pub latency_by_acks: Vec<(Acks, LatencyQuantiles)>,
-    /// The latencies if failed and stuck records wait forever (`u64::MAX`); `None` without such records.
+    /// The latencies if failed and pending records wait forever (`u64::MAX`); `None` without such records.
     pub latency_at_worst: Option<LatencyQuantiles>,
     /// The waits of records, and the periods in which they were late.
     pub outages: Outages,
@@ -73,8 +73,6 @@ pub struct RecordCounts {
     /// Without an outcome when the run ended. With acks=0 this includes records on their way to a
     /// broker.
     pub pending: u64,
-    /// Pending records that are not just in flight: they are delayed, or their partition is not writable.
-    pub stuck: u64,
     /// Failed records that are in the final log anyway.
     pub failed_but_written: u64,
     /// Late records: they waited for longer than [`super::CheckerConfig::outage_threshold`] plus `linger.ms`.

@@ -12,6 +12,8 @@ pub struct Overview {
     /// be shorter.
     pub interval: SimDuration,
     intervals: Vec<Interval>,
+    /// When the load ended, and the totals since then.
+    settling: Option<(SimTime, Interval)>,
     /// When the run ended.
     pub(super) end: SimTime,
     /// The index of the interval of the latest event.
@@ -76,13 +78,32 @@ impl Overview {
         }
     }
 
-    /// Each interval with its times in nanoseconds: at most 300, from time 0 to the end of the run.
+    /// Each interval with its times in nanoseconds: at most 300, from time 0 to the end of the load.
     pub fn iter(&self) -> impl Iterator<Item = (std::ops::Range<u64>, Interval)> + '_ {
-        let (length, end) = (self.interval.as_nanos(), self.end.as_nanos());
+        let end = self.settling.map_or(self.end, |(since, _)| since);
+        let (length, end) = (self.interval.as_nanos(), end.as_nanos());
         let times = (0..).map(move |index| index * length..end.min((index + 1) * length));
         times
             .take_while(|time| !time.is_empty())
             .zip(self.intervals.iter().copied())
+    }
+
+    /// The time in which the run settled, as one interval; `None` if it needed no time.
+    pub fn settling(&self) -> Option<(std::ops::Range<u64>, Interval)> {
+        let (since, totals) = self.settling?;
+        (since < self.end).then(|| (since.as_nanos()..self.end.as_nanos(), totals))
+    }
+
+    /// Begins the interval in which the run settles.
+    pub(super) fn end_load(&mut self, at: SimTime, partitions: PartitionCounts) {
+        self.advance(at, partitions);
+        self.settling = Some((
+            at,
+            Interval {
+                partitions,
+                ..Interval::default()
+            },
+        ));
     }
 
     /// Moves to the interval of `now`. Each new interval starts with the partition counts `counts`.
@@ -97,12 +118,18 @@ impl Overview {
 
     #[inline]
     pub(super) fn current(&mut self) -> &mut Interval {
-        &mut self.intervals[self.current]
+        match &mut self.settling {
+            Some((_, totals)) => totals,
+            None => &mut self.intervals[self.current],
+        }
     }
 
     /// The interval of an earlier time.
     #[inline]
     pub(super) fn at(&mut self, at: SimTime) -> &mut Interval {
+        if self.settling.as_ref().is_some_and(|(since, _)| at > *since) {
+            return self.current();
+        }
         let is_current = at + self.interval >= self.next_begins;
         let index = if is_current {
             self.current

@@ -1,7 +1,7 @@
 //! The findings and the coverage of `isrlab fuzz`.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{AS_WRITTEN, THIN_FINDING, THIN_REFUSED};
+use isrlab_runner::fuzz::{AS_WRITTEN, CUT_SHORT, THIN_FINDING, THIN_REFUSED};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::history::Cause;
@@ -255,6 +255,9 @@ fn coverage(results: &Results) -> Vec<Block> {
         .all(|(finding, _)| finding.property != recovers)
     {
         pairs.push(("runs that tested recovery", count(runs_with(recovers))));
+    }
+    if runs_with(CUT_SHORT) > 0 {
+        pairs.push((CUT_SHORT, count(runs_with(CUT_SHORT))));
     }
     let mut blocks = vec![Block::definitions(pairs)];
     if search.runs_thin > 0 {

@@ -144,31 +144,6 @@ impl Monitor {
         Some((reason, SimTime::MAX))
     }
 
-    /// Records whether a fault that has not ended is about to change the leader or the ISR.
-    pub(super) fn record_pending_change(
-        &mut self,
-        view: &View<'_>,
-        partition: PartitionIndex,
-        now: SimTime,
-    ) {
-        let state = &self.partitions[partition];
-        let hosts = &view.config.partitions[partition].hosts;
-        let is_cut = |host: &Host| view.network.is_cut_from_controller(host.broker);
-        let leader = self
-            .reachable_leader(view, partition)
-            .ok()
-            .filter(|host| !is_cut(host));
-        let awaits_change = leader.is_none_or(|host| {
-            state.isr.iter().any(|slot| is_cut(&hosts[slot]))
-                || state.slow_leader.is_some_and(|(_, until)| now < until)
-                || self
-                    .awaited_follower(view, partition, host, now)
-                    .is_some_and(|(_, ends)| now < ends)
-        });
-        self.stats.ends_before_election |= leader.is_none();
-        self.stats.ends_before_change |= awaits_change;
-    }
-
     /// The follower that cannot fetch or keep up, and that holds back the high watermark for longest.
     fn awaited_follower(
         &self,

@@ -894,7 +894,6 @@ impl Monitor {
                     .consumers
                     .gap_max_ns
                     .max((now - up_to_date).as_nanos());
-                self.stats.consumers.ends_in_gap |= now - up_to_date > self.outage_threshold;
             }
         }
         let out = &mut Reporter {
@@ -902,18 +901,12 @@ impl Monitor {
             now,
             observer,
         };
-        let ended_stalls = self.stats.hw_stalls;
         for partition in view.partitions() {
             if self.interest.divergence {
                 self.compare_logs(view, partition, out);
             }
             self.report_obstacle(partition, out);
-            self.record_pending_change(view, partition, now);
             let state = &self.partitions[partition];
-            if state.status.is_leaderless {
-                self.stats.ends_unavailable = true;
-                self.stats.ends_stalled |= state.behind_since.iter().any(|&at| at < SimTime::MAX);
-            }
             for slot in state.removed.intersection(state.replicas).iter() {
                 if now - state.removed_at[slot] < REJOIN_TIME {
                     self.stats.replicas_left_at_end += 1;
@@ -934,7 +927,6 @@ impl Monitor {
                 });
             }
         }
-        self.stats.ends_stalled |= self.stats.hw_stalls > ended_stalls;
         self.stats.catch_up.predict(&self.backlog.readings);
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();

@@ -165,6 +165,11 @@ pub(super) fn lag_ms(follower: FollowerState, now: SimTime) -> Option<TimeMs> {
 }
 
 impl Monitor {
+    /// Whether any leader of the partition has committed a record.
+    pub(crate) fn has_committed(&self, partition: PartitionIndex) -> bool {
+        self.partitions[partition].committed > 0
+    }
+
     pub(super) fn on_partition_changed(
         &mut self,
         partition: PartitionIndex,

@@ -102,6 +102,11 @@ impl Network {
         }
     }
 
+    /// Removes the holds that have not taken a message yet.
+    pub(crate) fn cancel_waiting_holds(&mut self) {
+        self.holds.retain(|hold| !hold.messages.is_empty());
+    }
+
     /// Ends a hold. Returns its messages in the order in which they arrive.
     pub(crate) fn release(&mut self, fault: u32) -> Vec<MessageId> {
         self.holds

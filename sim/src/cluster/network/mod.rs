@@ -585,12 +585,6 @@ impl Network {
         !self.reaches(Node::Broker(self.brokers[follower].id), leader)
     }
 
-    /// Whether a network partition separates a broker from the controller.
-    pub(crate) fn is_cut_from_controller(&self, broker: BrokerId) -> bool {
-        let ends = [Node::Broker(self.brokers[broker].id), Node::Controller];
-        self.is_stalled(&ends, &[FaultKind::Partition])
-    }
-
     /// Whether network partitions separate a broker from all of the first `producers` clients.
     pub(crate) fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
         let is_separated = |producer| {

@@ -42,7 +42,7 @@ pub struct ClusterSpec {
     pub profile: Profile,
     /// The brokers' settings, the same on all of them.
     pub replication: ReplicationSettings,
-    /// The length of the run in virtual time.
+    /// The length of the load in virtual time. The run then settles.
     pub duration: SimDuration,
     /// A record is late, and its partition has an outage, if it waits for longer than this plus `linger.ms`.
     pub outage_threshold: SimDuration,
@@ -70,6 +70,11 @@ pub struct ClusterSpec {
     pub invariants: Vec<Invariant>,
 }
 
+/// Kafka's clients and Connect use the largest `int` for no timeout.
+fn is_finite(timeout: &SimDuration) -> bool {
+    timeout.as_millis() < i32::MAX as u64
+}
+
 impl ClusterSpec {
     /// Returns the topic and the number of each partition, in the order of their indices.
     pub(crate) fn all_partitions(&self) -> impl Iterator<Item = (&TopicSpec, usize)> {
@@ -91,8 +96,7 @@ impl ClusterSpec {
             .producers
             .iter()
             .map(|producer| producer.settings.request_timeout)
-            // Connect uses this value for no timeout.
-            .filter(|timeout| timeout.as_millis() < i32::MAX as u64);
+            .filter(is_finite);
         // A delay that began during a fault outlasts it.
         let delays = self.faults.iter().filter_map(|fault| match fault.kind {
             FaultKind::SlowDisk | FaultKind::LinkDelay => Some(fault.extra),
@@ -112,6 +116,27 @@ impl ClusterSpec {
             .map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
         let join_delay = join_delay_ms.to_duration();
         longest.unwrap_or_default().max(join_delay) * 2
+    }
+
+    /// Returns the last time at which a record is offered or a fault begins.
+    pub fn end_of_load(&self) -> SimTime {
+        SimTime::ZERO + self.duration
+    }
+
+    /// Returns the longest time for which a run settles: the [quiet time](Self::quiet_time), plus
+    /// the time after which every producer has given up a record. It is at most an hour.
+    pub fn settling_limit(&self) -> SimDuration {
+        let patience = self.producers.iter().map(|producer| {
+            let settings = &producer.settings;
+            let waits = [
+                settings.max_block,
+                settings.linger,
+                settings.delivery_timeout,
+            ];
+            waits.into_iter().filter(is_finite).sum::<SimDuration>()
+        });
+        let limit = self.quiet_time() + patience.max().unwrap_or_default();
+        limit.min(SimDuration::from_secs(3_600))
     }
 
     /// Returns the facts that decide which properties apply to its runs.

@@ -3,6 +3,7 @@
 mod backlog;
 mod bottleneck;
 mod catch_up;
+mod cut_short;
 mod invariant;
 mod lag;
 mod operation;
@@ -12,6 +13,7 @@ mod trend;
 pub use backlog::{Backlog, Outlook};
 pub use bottleneck::{Bottleneck, LimitKind};
 pub use catch_up::{CatchUp, Forecast};
+pub use cut_short::CutShort;
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{LagCounts, LagSummary, PartitionLag, ReaderSummary, SHARE_RULE, ShareCounts};
 pub use operation::OperationSummary;
@@ -50,7 +52,11 @@ pub struct RunSummary {
     pub invariants: Vec<InvariantResult>,
     /// The operations that began, in the order of their faults.
     pub operations: Vec<OperationSummary>,
-    /// Virtual time that the run covered, nanoseconds.
+    /// Why the load ended before the result was known; empty if it did not.
+    pub cut_short: Vec<CutShort>,
+    /// When the latest fault with an effect began, or an operation last stopped a broker.
+    pub last_fault: Option<SimTime>,
+    /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
     pub duration_ns: u64,
     /// Events handled.
     pub events: u64,
@@ -67,14 +73,6 @@ pub struct RunSummary {
     pub replicas_stayed_out: u64,
     /// Replicas that left an ISR in the last second of the run, and had no time to rejoin.
     pub replicas_left_at_end: u64,
-    /// Whether a partition could not be written when the run ended.
-    pub ends_unavailable: bool,
-    /// Whether a fault was about to change a leader or an ISR when the run ended.
-    pub ends_before_change: bool,
-    /// Whether a leader was missing, down or cut off when the run ended.
-    pub ends_before_election: bool,
-    /// Whether a high watermark was stalled when the run ended.
-    pub ends_stalled: bool,
     /// The replicas that are still copying at the end.
     pub catch_up: CatchUp,
     /// When the first replica was removed.
@@ -332,8 +330,6 @@ pub struct ConsumerStats {
     /// The longest time in which a consumer got no records although there were new ones,
     /// in nanoseconds.
     pub gap_max_ns: u64,
-    /// Whether the run ended in such a gap, after more than a second or during an outage.
-    pub(crate) ends_in_gap: bool,
     /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
     /// without consumers, or if one never caught up.
     pub caught_up_ns: Option<u64>,

@@ -171,6 +171,8 @@ impl Cluster {
             operators: Default::default(),
             stalls: Vec::new(),
             has_paused: false,
+            last_fault: None,
+            is_settling: false,
             faults: spec
                 .faults
                 .iter()

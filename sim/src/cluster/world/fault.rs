@@ -284,13 +284,16 @@ impl Cluster {
                 let id = self.spec.brokers[broker].id;
                 let was_running = self.brokers[broker].is_running();
                 let applied = self.apply_fault(index, &spec, broker, end, observer);
-                self.settle(observer);
+                self.propagate(observer);
                 has_effect |= applied;
                 if applied && was_running && spec.kind.stops_a_node() && spec.names_a_broker() {
                     observer.emit(now, Evidence::StoppedByFault { broker: id });
                     stopped.push(broker);
                 }
             }
+        }
+        if has_effect {
+            self.last_fault = Some(now);
         }
         self.faults[index as usize].applied += u64::from(has_effect);
         observer.emit(now, Evidence::FaultApplied { fault, has_effect });
@@ -589,10 +592,10 @@ impl Cluster {
         self.broker(id, observer, |_, cx| {
             cx.effects.emit(NodeEvent::Process(id, kind))
         });
-        self.settle(observer);
+        self.propagate(observer);
     }
 
-    fn host_on(&self, id: BrokerId, partition: PartitionIndex) -> Option<Host> {
+    pub(super) fn host_on(&self, id: BrokerId, partition: PartitionIndex) -> Option<Host> {
         let mut hosts = self.config.partitions[partition].hosts.iter().copied();
         hosts.find(|host| host.broker == id)
     }

@@ -4,6 +4,7 @@ mod build;
 mod fault;
 mod lag;
 mod operator;
+mod settle;
 mod throttle;
 
 use std::collections::BTreeMap;
@@ -45,6 +46,10 @@ pub(crate) struct Cluster {
     stalls: Vec<(u32, Host)>,
     /// A broker has been paused, so events may have to wait. An ISR check clears it once none has to.
     has_paused: bool,
+    /// When the latest fault or step of an operation began.
+    last_fault: Option<SimTime>,
+    /// The load has ended.
+    is_settling: bool,
     environment: Environment,
 }
 
@@ -59,7 +64,7 @@ pub struct RunOptions {
 /// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RunEnd {
-    /// It reached the end of its duration.
+    /// It reached the end of its duration, and then settled or reached the limit for that.
     Finished,
     /// The caller stopped it early.
     Interrupted,
@@ -103,16 +108,16 @@ macro_rules! view {
 use view;
 
 impl Cluster {
-    /// See [`crate::Simulation::run`].
+    /// Runs under load, to the end of the duration. Returns how and when it stopped.
     pub(crate) fn run(
         &mut self,
         options: &RunOptions,
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> (RunEnd, RunSummary) {
+    ) -> (RunEnd, SimTime) {
         self.environment.monitor.begin(observer);
         self.check_invariants();
-        let end = SimTime::ZERO + self.spec.duration;
+        let end = self.spec.end_of_load();
         let interest = observer.interest();
         let first_sample = options.sample_every.map(|_| interest.samples_from);
         let (mut next_sample, mut work) = (first_sample, 0);
@@ -125,7 +130,7 @@ impl Cluster {
             every.map(|every| at + every.max(SimDuration::from_nanos(1)))
         };
         let (mut next_partitions, mut next_usage) = (next_sample, next_sample);
-        let (run_end, now) = loop {
+        loop {
             // A sample comes before the events of its time.
             let limit = next_sample.map_or(Some(end), |at| {
                 at.as_nanos().checked_sub(1).map(SimTime::from_nanos)
@@ -133,17 +138,9 @@ impl Cluster {
             let now = if let Some(limit) = limit
                 && let Some(&event) = self.environment.scheduler.pop_before(limit.min(end))
             {
-                let (now, stats) = (self.now(), &mut self.environment.monitor.stats);
-                stats.events += 1;
+                let now = self.now();
                 work += 1;
-                if interest.scheduler {
-                    let number = stats.events;
-                    observer.emit(now, observer::Event::Scheduled { number });
-                }
-                if self.environment.monitor.has_invariants() {
-                    self.environment.monitor.check_due(view!(self), now);
-                }
-                self.arrive(&event, observer);
+                self.step(&event, observer);
                 if self.environment.monitor.is_backlog_due(now) {
                     self.read_backlog(now);
                 }
@@ -166,14 +163,56 @@ impl Cluster {
             };
             if work >= WORK_PER_CHECK {
                 work = 0;
-                if !keep_going(now) {
-                    break (RunEnd::Interrupted, now);
-                } else if let Some(overload) = self.overload(now) {
-                    break (RunEnd::Overloaded(overload), now);
+                if let Some(end) = self.early_end(now, keep_going) {
+                    break (end, now);
                 }
             }
-        };
-        self.report_throttles(now, observer);
+        }
+    }
+
+    /// Counts and handles the event that the scheduler has just returned.
+    #[inline(always)]
+    fn step(&mut self, event: &Event, observer: &mut dyn Observer) {
+        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        monitor.stats.events += 1;
+        if monitor.interest.scheduler {
+            let number = monitor.stats.events;
+            observer.emit(now, observer::Event::Scheduled { number });
+        }
+        if monitor.has_invariants() {
+            monitor.check_due(view!(self), now);
+        }
+        self.arrive(event, observer);
+    }
+
+    /// Returns why the run must stop now, if it must.
+    fn early_end(
+        &self,
+        now: SimTime,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Option<RunEnd> {
+        if keep_going(now) {
+            self.overload(now).map(RunEnd::Overloaded)
+        } else {
+            Some(RunEnd::Interrupted)
+        }
+    }
+
+    /// Returns the totals so far, without the history. The run can continue.
+    pub(crate) fn snapshot(&mut self, now: SimTime) -> RunSummary {
+        let monitor = self.environment.monitor.clone();
+        let summary = self.finish(now, &mut observer::NoObserver);
+        self.environment.monitor = monitor;
+        summary
+    }
+
+    /// Ends the run. Returns its totals, without the history.
+    pub(crate) fn finish(&mut self, now: SimTime, observer: &mut dyn Observer) -> RunSummary {
+        self.lag
+            .copy_counters(&mut self.environment.monitor.stats.lag);
+        self.environment
+            .monitor
+            .summarise_lags(&self.spec, view!(self));
         self.read_backlog(now);
         // The consumers of mirrors come last. Their delays are reported as backlogs.
         let applications = &self.consumers[..self.consumers.len() - self.lag.mirrors.len()];
@@ -187,6 +226,8 @@ impl Cluster {
         {
             summary.catch_up.forecast = Forecast::Unknown;
         }
+        summary.last_fault = self.last_fault;
+        summary.throttled = self.throttle_usages();
         summary.resources = self.environment.network.usage(now);
         summary.operations = Vec::from_iter(self.operators.values().map(|it| it.summary.clone()));
         summary.exercised.faults = self
@@ -197,7 +238,7 @@ impl Cluster {
                 (fault.spec.name.clone(), fault.applied + late)
             })
             .collect();
-        (run_end, summary)
+        summary
     }
 
     /// Returns for each partition when a bottleneck on or between its brokers was last full.
@@ -365,7 +406,7 @@ impl Cluster {
             Event::CheckLags => self.check_lags(observer),
             Event::SampleLags => self.sample_lags(observer),
         }
-        self.settle(observer);
+        self.propagate(observer);
         self.check_invariants();
     }
 
@@ -394,7 +435,7 @@ impl Cluster {
 
     /// Delivers the notifications of the last handler, and lets the monitor report the changes.
     #[inline(always)]
-    fn settle(&mut self, observer: &mut dyn Observer) {
+    fn propagate(&mut self, observer: &mut dyn Observer) {
         if !self.environment.notifications.is_empty() {
             self.deliver_notifications(observer);
         }

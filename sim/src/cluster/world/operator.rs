@@ -25,9 +25,16 @@ pub(super) struct Operator {
     work: Work,
     /// Its next command waits for the cluster. The history does not count that time as a fault.
     is_polling: bool,
+    /// A step is under way, so it will check the cluster again.
+    pub has_next_poll: bool,
 }
 
 impl Operator {
+    /// Whether a step is under way, or has not begun.
+    pub(crate) fn is_unfinished(&self) -> bool {
+        self.has_next_poll || self.work.commands_left() > 0
+    }
+
     /// Returns the moves that have not begun, with their new replicas.
     pub(crate) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerId>)] {
         match &self.work {
@@ -140,6 +147,7 @@ impl Cluster {
                 summary,
                 work,
                 is_polling: false,
+                has_next_poll: false,
             },
         );
     }
@@ -155,14 +163,16 @@ impl Cluster {
             summary,
             work,
             is_polling,
+            has_next_poll,
         } = &mut operator;
         let (commands, completed) = (work.commands_left(), &mut summary.steps_completed);
         let delay = match work {
             Work::Restarts(work) => self.restart_brokers(work, completed, observer),
             Work::Moves(work) => self.move_partitions(work, completed, observer),
         };
-        self.settle(observer);
+        self.propagate(observer);
         let now = self.now();
+        *has_next_poll = delay.is_some();
         if let Some(delay) = delay {
             let scheduler = &mut self.environment.scheduler;
             scheduler.schedule(now + delay, Event::OperatorStep(index));
@@ -182,7 +192,7 @@ impl Cluster {
         commands > 0 && left == 0
     }
 
-    /// Returns the time until the next step; `None` if all brokers are done.
+    /// Returns the time until the next step; `None` if no other broker follows.
     fn restart_brokers(
         &mut self,
         work: &mut Restarts,
@@ -219,6 +229,9 @@ impl Cluster {
                     work.brokers.pop_front();
                     work.phase = Phase::Stopping;
                     *completed += 1;
+                    if self.is_settling {
+                        return None;
+                    }
                 }
             }
         }
@@ -240,6 +253,7 @@ impl Cluster {
             }
         });
         if begins {
+            self.last_fault = Some(self.now());
             let broker = self.spec.brokers[id].id;
             observer.emit(self.now(), Evidence::StoppedByFault { broker });
         }
@@ -287,6 +301,9 @@ impl Cluster {
             *completed += usize::from(has_target);
             false
         });
+        if self.is_settling {
+            return (!work.moving.is_empty()).then_some(POLL_INTERVAL);
+        }
         let count = (work.concurrency - work.moving.len()).min(work.pending.len());
         if count > 0 {
             self.controller(observer, |node, cx| {

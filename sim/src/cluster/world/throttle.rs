@@ -26,21 +26,24 @@ impl Cluster {
         }
     }
 
-    /// Adds the throttles that held back replicas to the summary.
-    pub(super) fn report_throttles(&mut self, now: SimTime, observer: &mut dyn Observer) {
-        for (broker, spec) in self.brokers.iter().zip(&self.spec.brokers) {
-            let usages = ThrottleSide::ALL.into_iter().map(|side| ThrottleUsage {
+    /// Returns the throttles that have held back replicas.
+    pub(super) fn throttle_usages(&self) -> Vec<ThrottleUsage> {
+        let brokers = self.brokers.iter().zip(&self.spec.brokers);
+        let usages = brokers.flat_map(|(broker, spec)| {
+            ThrottleSide::ALL.map(|side| ThrottleUsage {
                 broker: spec.id,
                 side,
                 limited_ns: broker.throttled_time(side).as_nanos(),
-            });
-            let throttled = &mut self.environment.monitor.stats.throttled;
-            throttled.extend(usages.filter(|usage| usage.limited_ns > 0));
-            // A replica that its throttle keeps from fetching is behind, not stuck.
-            for partition in broker.throttled_partitions() {
-                let partition = partition.0;
-                observer.emit(now, Evidence::Throttled { partition });
-            }
+            })
+        });
+        usages.filter(|usage| usage.limited_ns > 0).collect()
+    }
+
+    /// Reports the replicas that a throttle keeps from fetching. They are behind, not stuck.
+    pub(crate) fn report_throttled(&self, now: SimTime, observer: &mut dyn Observer) {
+        for partition in self.brokers.iter().flat_map(|it| it.throttled_partitions()) {
+            let partition = partition.0;
+            observer.emit(now, Evidence::Throttled { partition });
         }
     }
 }

@@ -106,6 +106,11 @@ impl KraftController {
         }
     }
 
+    pub(crate) fn stop_balancing(&mut self) {
+        self.settings.leader_balance_interval_ms = None;
+        self.tasks.balance_ms = None;
+    }
+
     /// Runs a task if it is due, and returns when it is due next. `run` returns whether work
     /// remains; the task then continues after [`SHORT_DELAY_MS`].
     fn run_task(

@@ -1,0 +1,75 @@
+//! Runs settle, and one check says whether they were cut short. The files are in `tests/gate`.
+
+use crate::gate::{metric, run};
+
+const CUT_SHORT: &str = "The run was cut short";
+
+#[test]
+fn a_loss_that_shows_after_the_load_counts() {
+    // The cut-off leader acknowledges 20 records a second, from 10 s to 15 s.
+    let lost = metric("replay zombie-at-end.toml", "records_lost");
+    assert!((100.0..=101.0).contains(&lost), "{lost}");
+    run("replay zombie-at-end.toml --strict")
+        .code(1)
+        .out_has("the leader of t-0 changed");
+}
+
+#[test]
+fn invariants_are_checked_while_a_run_settles() {
+    run("replay two-dead.toml --strict --duration 12s").code(1);
+}
+
+#[test]
+fn isr_changes_are_counted_up_to_the_end_of_the_load() {
+    assert_eq!(metric("replay ends-early.toml", "isr_shrinks"), 0.0);
+    let got = run("replay ends-early.toml --strict").out_has("the ISR of orders-0 shrank");
+    assert!(matches!(got.code, 1 | 3), "{}", got.shown());
+}
+
+#[test]
+fn a_silent_broker_is_awaited_although_no_record_waits() {
+    run("replay two-dead.toml --duration 10001ms --set producer.p.rate=1/min").code(1);
+}
+
+#[test]
+fn an_operation_takes_no_new_step() {
+    let replay = "replay unfinished-roll.toml";
+    run(&format!("{replay} --strict"))
+        .code(3)
+        .out_has("the operation \"f1\" did not finish");
+    run(replay).code(0).out_has(CUT_SHORT);
+    run(&format!("{replay} --strict --duration 400s")).code(1);
+}
+
+#[test]
+fn no_fault_begins_after_the_load() {
+    // The records wait for the first fault, so the run is still settling when the second is due.
+    run("replay stall-then-outage.toml --duration 15s").out_has("\"f2\" never happened");
+}
+
+#[test]
+fn a_backlog_that_never_ends_cuts_a_run_short() {
+    run("replay mirror-grows.toml --strict")
+        .code(3)
+        .out_has(CUT_SHORT);
+    run("replay cut-consumer.toml --strict --duration 11s --set fault.f1.for=1h")
+        .code(3)
+        .out_has("consumer c did not catch up");
+}
+
+#[test]
+fn an_open_end_excuses_no_expectation() {
+    let replay = "replay mirror-grows.toml --strict --set open.ended=true";
+    run(replay).code(0);
+    run(&format!("{replay} --duration 130s")).code(1);
+}
+
+#[test]
+fn a_healthy_cluster_acknowledges_its_last_record() {
+    run("replay healthy.toml --strict").code(0);
+}
+
+#[test]
+fn a_search_does_not_fail_for_a_run_that_ends_in_an_allowed_outage() {
+    run("fuzz allowed-outage.toml --strict --no-shrink --seeds 600 --allow cleared-elr").code(0);
+}

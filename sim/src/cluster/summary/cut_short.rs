@@ -1,0 +1,45 @@
+//! Why the load of a run ended before its result was known.
+
+use crate::engine::SimTime;
+
+/// Something that changed while a run settled, or that never ended. A `usize` is the index of a
+/// partition, counted across all topics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CutShort {
+    /// The partition got another leader, or none, at this time.
+    LeaderChanged(usize, SimTime),
+    /// A replica left the ISR at this time.
+    IsrShrank(usize, SimTime),
+    /// The operation with this name had steps left.
+    Operation(String),
+    /// The partition was still being reassigned.
+    Reassignment(usize),
+    /// An outage of the partition never ended.
+    Outage(usize),
+    /// The partition has committed records, and ended without a leader.
+    NoLeader(usize),
+    /// This reader, such as `consumer c`, never caught up.
+    Backlog(String),
+}
+
+impl CutShort {
+    /// Returns its partition, if it is about one.
+    pub fn partition(&self) -> Option<usize> {
+        match *self {
+            CutShort::LeaderChanged(partition, _)
+            | CutShort::IsrShrank(partition, _)
+            | CutShort::Reassignment(partition)
+            | CutShort::Outage(partition)
+            | CutShort::NoLeader(partition) => Some(partition),
+            CutShort::Operation(_) | CutShort::Backlog(_) => None,
+        }
+    }
+
+    /// Returns the time of a change; `None` for something that never ended.
+    pub fn at(&self) -> Option<SimTime> {
+        match *self {
+            CutShort::LeaderChanged(_, at) | CutShort::IsrShrank(_, at) => Some(at),
+            _ => None,
+        }
+    }
+}
