@@ -7,4 +7,6 @@ mod determinism;
 mod generator;
 mod history;
 mod invariants;
+mod naive;
 mod recovery;
+mod relations;

@@ -1,0 +1,205 @@
+//! The largest lags of followers and consumers, from copies of all logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, Observer, RunSummary};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::RecordEvent;
+use isrlab_sim::protocol::{Offset, TermId};
+use proptest::prelude::*;
+
+#[derive(Default)]
+struct Partition {
+    replicas: BTreeSet<i32>,
+    /// By broker: the term of each record.
+    logs: BTreeMap<i32, Vec<TermId>>,
+    high_watermarks: BTreeMap<i32, Offset>,
+    /// The broker that began the highest epoch.
+    leader: i32,
+    epoch: i32,
+    /// Its high watermark when it resigned.
+    final_high_watermark: Option<Offset>,
+    /// By consumer: the end of its latest read.
+    positions: BTreeMap<u32, Offset>,
+    /// Some leader has deleted the records below this offset.
+    deleted: Offset,
+    has_changed: bool,
+}
+
+impl Partition {
+    fn high_watermark(&self) -> Offset {
+        let own = self.high_watermarks.get(&self.leader).copied();
+        self.final_high_watermark.or(own).unwrap_or(0)
+    }
+
+    fn follower_lag(&self) -> Offset {
+        let log = |broker| self.logs.get(broker).map_or(&[][..], |it| it);
+        let leader = log(&self.leader);
+        let shared = self.replicas.iter().map(|broker| {
+            log(broker)
+                .iter()
+                .zip(leader)
+                .take_while(|(a, b)| a == b)
+                .count() as Offset
+        });
+        leader.len() as Offset - shared.min().unwrap().max(self.deleted)
+    }
+
+    fn consumer_lag(&self) -> Offset {
+        let slowest = self.positions.values().min();
+        slowest.map_or(0, |&it| self.high_watermark() - it.max(self.deleted))
+    }
+}
+
+pub(crate) struct NaiveLags {
+    partitions: Vec<Partition>,
+    end_of_load: SimTime,
+    follower_max: Offset,
+    consumer_max: Offset,
+}
+
+impl NaiveLags {
+    pub(crate) fn new(spec: &ClusterSpec) -> Self {
+        let mut partitions = Vec::new();
+        for (index, topic) in spec.topics.iter().enumerate() {
+            let consumers = (0..).zip(&spec.consumers).filter(|it| it.1.topic == index);
+            partitions.extend(topic.partitions.iter().map(|it| Partition {
+                replicas: it.replicas.iter().copied().collect(),
+                leader: it.replicas[0],
+                positions: consumers.clone().map(|it| (it.0, 0)).collect(),
+                ..Partition::default()
+            }));
+        }
+        NaiveLags {
+            partitions,
+            end_of_load: spec.end_of_load(),
+            follower_max: 0,
+            consumer_max: 0,
+        }
+    }
+
+    /// Returns whether the lags had to be equal. The events show neither each replica's log start offset,
+    /// nor when a consumer moves back. Then they give only lower bounds.
+    pub(crate) fn compare(mut self, found: &RunSummary) -> Result<bool, TestCaseError> {
+        self.measure();
+        let is_whole = self.partitions.iter().all(|it| it.deleted == 0);
+        let only_advances = is_whole && found.consumers.rewinds == 0;
+        for (who, lag, naive, is_exact) in [
+            (
+                "follower",
+                found.lag_messages_max,
+                self.follower_max,
+                is_whole,
+            ),
+            (
+                "consumer",
+                found.consumers.lag_max,
+                self.consumer_max,
+                only_advances,
+            ),
+        ] {
+            prop_assert!(
+                lag == naive || lag > naive && !is_exact,
+                "the {who} lag is {lag}, but {naive} in the trace"
+            );
+        }
+        Ok(only_advances)
+    }
+
+    fn measure(&mut self) {
+        for partition in self.partitions.iter_mut().filter(|it| it.has_changed) {
+            partition.has_changed = false;
+            self.follower_max = self.follower_max.max(partition.follower_lag());
+            self.consumer_max = self.consumer_max.max(partition.consumer_lag());
+        }
+    }
+
+    fn partition(&mut self, index: usize) -> &mut Partition {
+        self.partitions[index].has_changed = true;
+        &mut self.partitions[index]
+    }
+
+    fn log(&mut self, partition: usize, broker: i32) -> &mut Vec<TermId> {
+        self.partition(partition).logs.entry(broker).or_default()
+    }
+
+    fn on_record(&mut self, event: RecordEvent) {
+        match event {
+            RecordEvent::Appended { replica, span, .. }
+            | RecordEvent::Replicated { replica, span } => self
+                .log(replica.partition as usize, replica.broker)
+                .resize(span.end as usize, span.term),
+            RecordEvent::HighWatermark {
+                replica, offset, ..
+            } => {
+                self.partition(replica.partition as usize)
+                    .high_watermarks
+                    .insert(replica.broker, offset);
+            }
+            RecordEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => {
+                let positions = &mut self.partition(partition as usize).positions;
+                positions.entry(consumer).and_modify(|it| *it = span.end);
+            }
+            RecordEvent::Expired { partition, span } => {
+                let partition = self.partition(partition as usize);
+                partition.deleted = partition.deleted.max(span.end);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_change(&mut self, change: &Change) {
+        match change {
+            Change::Truncation(it) => self.log(it.partition, it.broker).truncate(it.to as usize),
+            &Change::LogDeleted {
+                partition, broker, ..
+            } => {
+                self.log(partition, broker).clear();
+                self.partition(partition).high_watermarks.remove(&broker);
+            }
+            Change::Reassigned {
+                partition,
+                added,
+                removed,
+            } => {
+                let replicas = &mut self.partition(*partition).replicas;
+                replicas.extend(added.iter());
+                replicas.retain(|it| !removed.contains(it));
+            }
+            Change::Role(role) => {
+                let it = self.partition(role.partition);
+                if role.leads && role.leader_epoch >= it.epoch {
+                    (it.leader, it.epoch, it.final_high_watermark) =
+                        (role.broker, role.leader_epoch, None);
+                } else if !role.leads && role.broker == it.leader {
+                    it.final_high_watermark = Some(it.high_watermark());
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Observer for NaiveLags {
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            scheduler: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            _ if at > self.end_of_load => {}
+            Event::Scheduled { .. } => self.measure(),
+            Event::Record(event) => self.on_record(*event),
+            Event::Change(change) => self.on_change(change),
+            _ => {}
+        }
+    }
+}

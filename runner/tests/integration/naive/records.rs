@@ -1,0 +1,452 @@
+//! The outcome and the wait of each record, and the outages that follow from them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use isrlab_sim::cluster::{
+    Change, ClusterSpec, Event, Interest, LeaderChange, Observer, RunSummary,
+};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::*;
+use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
+use proptest::prelude::*;
+
+/// Producer, partition, and the number of the record.
+type RecordId = (u32, u32, u64);
+/// Partition, term and offset.
+type Position = (u32, TermId, Offset);
+
+#[derive(Default)]
+pub(crate) struct NaiveChecker {
+    /// By producer.
+    acks: Vec<Acks>,
+    /// When each record was offered, by producer and partition.
+    offered: BTreeMap<(u32, u32), Vec<SimTime>>,
+    blocked: BTreeMap<(u32, u32), VecDeque<SimTime>>,
+    acknowledged: BTreeSet<RecordId>,
+    failed: BTreeSet<RecordId>,
+    discarded: BTreeSet<RecordId>,
+    refused: u64,
+    duplicated: u64,
+    /// When each record got its callback, was first committed, or was lost without a commit.
+    completed: BTreeMap<RecordId, SimTime>,
+    committed: BTreeMap<RecordId, SimTime>,
+    lost: BTreeMap<RecordId, SimTime>,
+    invalid: BTreeSet<RecordId>,
+    /// The acknowledged records that are neither committed nor lost.
+    uncommitted: BTreeSet<RecordId>,
+    /// The offer and the failure of each refused record, by the record that follows it.
+    refusals: BTreeMap<RecordId, Vec<(SimTime, SimTime)>>,
+    content: BTreeMap<Position, RecordId>,
+    /// Every position at which a leader appended the record.
+    copies: BTreeMap<RecordId, Vec<Position>>,
+    /// By partition and broker.
+    logs: BTreeMap<(u32, i32), Vec<Position>>,
+    elected: Vec<i32>,
+    /// Broker, epoch, and its log when it resigned.
+    latest: Vec<(i32, i32, Option<Vec<Position>>)>,
+    read: BTreeSet<(u32, Position)>,
+    read_again: u64,
+    expired: BTreeSet<Position>,
+}
+
+fn ids(batch: Batch) -> impl Iterator<Item = RecordId> {
+    (batch.first..batch.first + u64::from(batch.records))
+        .map(move |at| (batch.stream.producer, batch.stream.partition, at))
+}
+
+fn positions(partition: u32, span: Span) -> impl Iterator<Item = Position> {
+    (span.start..span.end).map(move |offset| (partition, span.term, offset))
+}
+
+fn replica(partition: usize, broker: i32) -> Replica {
+    Replica {
+        partition: partition as u32,
+        broker,
+    }
+}
+
+impl NaiveChecker {
+    pub(crate) fn new(spec: &ClusterSpec) -> Self {
+        let leaders = spec
+            .topics
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .map(|it| it.replicas[0]);
+        NaiveChecker {
+            acks: spec.producers.iter().map(|it| it.settings.acks).collect(),
+            latest: leaders.clone().map(|broker| (broker, 0, None)).collect(),
+            elected: leaders.collect(),
+            ..NaiveChecker::default()
+        }
+    }
+
+    /// Fails unless the run that it observed has the same counts, waits and outages.
+    pub(crate) fn compare(
+        &self,
+        spec: &ClusterSpec,
+        summary: &RunSummary,
+    ) -> Result<(), TestCaseError> {
+        let (found, surviving, kept) = (&summary.history, self.surviving(), self.kept());
+        let end = SimTime::from_nanos(summary.duration_ns);
+        let mut waiting: Vec<(u32, SimTime)> = Vec::new();
+        for (&(producer, _), times) in &self.blocked {
+            waiting.extend(times.iter().map(|&time| (producer, time)));
+        }
+        for (&(producer, partition), times) in &self.offered {
+            let is_open =
+                |id: &RecordId| !self.acknowledged.contains(id) && !self.failed.contains(id);
+            waiting.extend(
+                (0..)
+                    .zip(times)
+                    .filter(|(at, _)| is_open(&(producer, partition, *at)))
+                    .map(|(_, time)| (producer, *time)),
+            );
+        }
+        let in_transit = self
+            .acknowledged
+            .iter()
+            .filter(|id| self.is_in_transit(id))
+            .count();
+        let waits = self.waits(end);
+        let linger = |producer: u32| spec.producers[producer as usize].settings.linger;
+        let mut late = Vec::from_iter(
+            waits
+                .iter()
+                .filter(|it| it.3 - it.2 > spec.outage_threshold + linger(it.0))
+                .map(|it| (it.1 as usize, it.2, it.3)),
+        );
+        let expected = RecordCounts {
+            offered: (waiting.len() + self.completed.len()) as u64 + self.refused,
+            stored: 0,
+            kept: self.acknowledged.intersection(&kept).count() as u64,
+            lost: (self.acknowledged.difference(&kept).count() - in_transit) as u64,
+            failed: self.failed.len() as u64 + self.refused,
+            pending: (waiting.len() + in_transit) as u64,
+            failed_but_written: self.failed.intersection(&kept).count() as u64,
+            delayed: late.len() as u64,
+            duplicated: self.duplicated,
+            diverged: found.records.diverged,
+        };
+        prop_assert_eq!(found.records, expected);
+        prop_assert_eq!(
+            found.outages.wait_max,
+            waits.iter().map(|it| it.3 - it.2).max().unwrap_or_default()
+        );
+        late.sort_unstable();
+        late.dedup_by(|next, outage| {
+            let overlaps = next.0 == outage.0 && next.1 <= outage.2;
+            outage.2 = if overlaps {
+                outage.2.max(next.2)
+            } else {
+                outage.2
+            };
+            overlaps
+        });
+        prop_assert_eq!(
+            Vec::from_iter(
+                found
+                    .outages
+                    .observed
+                    .iter()
+                    .map(|(partition, it)| (partition, it.from, it.until))
+            ),
+            late
+        );
+        let read_and_lost = self
+            .read
+            .iter()
+            .filter(|(_, position)| !surviving.contains(position))
+            .count();
+        prop_assert_eq!(
+            (found.reads.lost, found.reads.again),
+            (read_and_lost as u64, self.read_again)
+        );
+        let sum = |of: fn(Interval) -> u64| {
+            found
+                .overview
+                .iter()
+                .map(|(_, interval)| of(interval))
+                .sum::<u64>()
+        };
+        prop_assert_eq!(
+            (
+                sum(|interval| interval.offered),
+                sum(|interval| interval.lost)
+            ),
+            (expected.offered, expected.lost)
+        );
+        Ok(())
+    }
+
+    /// Returns when the oldest lost record was offered.
+    pub(crate) fn first_lost_offer(&self) -> Option<SimTime> {
+        let kept = self.kept();
+        let lost = self
+            .acknowledged
+            .difference(&kept)
+            .filter(|id| !self.is_in_transit(id));
+        lost.map(|id| self.offered[&(id.0, id.1)][id.2 as usize])
+            .min()
+    }
+
+    fn kept(&self) -> BTreeSet<RecordId> {
+        self.surviving().iter().map(|it| self.content[it]).collect()
+    }
+
+    fn is_in_transit(&self, id: &RecordId) -> bool {
+        self.acks[id.0 as usize] == Acks::None
+            && !self.copies.contains_key(id)
+            && !self.discarded.contains(id)
+    }
+
+    fn lead(&mut self, at: SimTime, replica: Replica, epoch: i32) {
+        let latest = &mut self.latest[replica.partition as usize];
+        if epoch >= latest.1 {
+            *latest = (replica.broker, epoch, None);
+        }
+        self.find_lost(at, self.uncommitted.clone());
+    }
+
+    fn log(&mut self, replica: Replica) -> &mut Vec<Position> {
+        self.logs
+            .entry((replica.partition, replica.broker))
+            .or_default()
+    }
+
+    fn unblock(&mut self, stream: Stream, records: u32) -> Vec<SimTime> {
+        self.blocked
+            .get_mut(&(stream.producer, stream.partition))
+            .unwrap()
+            .drain(..records as usize)
+            .collect()
+    }
+
+    fn complete(&mut self, at: SimTime, batch: Batch) {
+        self.completed.extend(ids(batch).map(|id| (id, at)));
+    }
+
+    fn reject(&mut self, batch: Batch, error: Option<ProduceError>) {
+        if error.is_some_and(ProduceError::means_invalid_record) {
+            self.invalid.extend(ids(batch));
+        }
+    }
+
+    /// Marks the uncommitted records as lost that were appended, but that the latest leader lacks.
+    fn find_lost(&mut self, at: SimTime, candidates: impl IntoIterator<Item = RecordId>) {
+        for id in candidates {
+            let (leader, _, resigned) = &self.latest[id.1 as usize];
+            let log = resigned.as_ref().or(self.logs.get(&(id.1, *leader)));
+            let has = |copy: &Position| log.and_then(|it| it.get(copy.2 as usize)) == Some(copy);
+            if self.copies.get(&id).is_some_and(|it| !it.iter().any(has))
+                && self.uncommitted.remove(&id)
+            {
+                self.lost.insert(id, at);
+            }
+        }
+    }
+
+    /// Returns the producer, the partition, the start and the end of the wait of each valid record.
+    pub(crate) fn waits(&self, end: SimTime) -> Vec<(u32, u32, SimTime, SimTime)> {
+        let mut waits = Vec::new();
+        for key @ &(producer, partition) in
+            BTreeSet::from_iter(self.offered.keys().chain(self.blocked.keys()))
+        {
+            // The offer, the end, and whether the record failed or was lost.
+            let mut records = Vec::new();
+            let times = self.offered.get(key).map_or(&[][..], |it| it);
+            for number in 0..=times.len() {
+                let id = (producer, partition, number as u64);
+                records.extend(
+                    self.refusals
+                        .get(&id)
+                        .into_iter()
+                        .flatten()
+                        .map(|&(from, until)| (from, until, true)),
+                );
+                let Some(&from) = times.get(number).filter(|_| !self.invalid.contains(&id)) else {
+                    continue;
+                };
+                records.push(
+                    match (
+                        self.completed.get(&id),
+                        self.lost.get(&id),
+                        self.committed.get(&id),
+                    ) {
+                        (Some(&at), ..) if self.failed.contains(&id) => (from, at, true),
+                        (_, Some(&at), _) => (from, at, true),
+                        (Some(&one), _, Some(&other)) => (from, one.max(other), false),
+                        _ => (from, end, false),
+                    },
+                );
+            }
+            records.extend(
+                self.blocked
+                    .get(key)
+                    .into_iter()
+                    .flatten()
+                    .map(|&from| (from, end, false)),
+            );
+            let mut next = end;
+            for series in records.chunk_by(|one, other| one.2 && other.2).rev() {
+                let last = series.iter().map(|it| it.1).max().unwrap();
+                next = if series[0].2 { next.min(last) } else { last };
+                waits.extend(series.iter().map(|it| (producer, partition, it.0, next)));
+            }
+        }
+        waits
+    }
+
+    fn surviving(&self) -> BTreeSet<Position> {
+        let anywhere: BTreeSet<&Position> = self.logs.values().flatten().collect();
+        // Records that retention deleted are not lost.
+        let mut surviving = self.expired.clone();
+        for (partition, (&elected, (latest, _, resigned))) in
+            (0..).zip(self.elected.iter().zip(&self.latest))
+        {
+            surviving.extend(self.logs.get(&(partition, elected)).into_iter().flatten());
+            let before = resigned
+                .as_ref()
+                .or(self.logs.get(&(partition, *latest)))
+                .into_iter()
+                .flatten();
+            surviving.extend(before.filter(|position| anywhere.contains(position)));
+        }
+        surviving
+    }
+}
+
+impl Observer for NaiveChecker {
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Record(event) => {
+                let key = |stream: Stream| (stream.producer, stream.partition);
+                match *event {
+                    RecordEvent::Sent { stream, records } => self
+                        .offered
+                        .entry(key(stream))
+                        .or_default()
+                        .extend(vec![at; records as usize]),
+                    RecordEvent::Blocked { stream, records } => self
+                        .blocked
+                        .entry(key(stream))
+                        .or_default()
+                        .extend(vec![at; records as usize]),
+                    RecordEvent::Unblocked { stream, records } => {
+                        let times = self.unblock(stream, records);
+                        self.offered.entry(key(stream)).or_default().extend(times);
+                    }
+                    RecordEvent::Refused { stream, records } => {
+                        let times = self.unblock(stream, records);
+                        let next = self.offered.get(&key(stream)).map_or(0, Vec::len) as u64;
+                        self.refusals
+                            .entry((stream.producer, stream.partition, next))
+                            .or_default()
+                            .extend(times.into_iter().map(|since| (since, at)));
+                        self.refused += u64::from(records);
+                    }
+                    RecordEvent::Acknowledged { batch, .. } => {
+                        self.complete(at, batch);
+                        self.acknowledged.extend(ids(batch));
+                        self.uncommitted
+                            .extend(ids(batch).filter(|id| !self.committed.contains_key(id)));
+                        self.find_lost(at, ids(batch));
+                    }
+                    RecordEvent::Failed { batch, error, .. } => {
+                        self.reject(batch, error);
+                        self.complete(at, batch);
+                        self.failed.extend(ids(batch));
+                    }
+                    RecordEvent::Discarded { batch, error } => {
+                        self.reject(batch, error);
+                        self.discarded.extend(ids(batch));
+                        self.lost.extend(ids(batch).map(|id| (id, at)));
+                    }
+                    RecordEvent::HighWatermark {
+                        replica,
+                        from,
+                        offset,
+                    } => {
+                        let log = self
+                            .logs
+                            .entry((replica.partition, replica.broker))
+                            .or_default();
+                        for position in log
+                            .iter()
+                            .take(offset as usize)
+                            .skip(from.unwrap_or(0) as usize)
+                        {
+                            let id = self.content[position];
+                            self.committed.entry(id).or_insert(at);
+                            self.uncommitted.remove(&id);
+                        }
+                    }
+                    RecordEvent::Appended {
+                        replica,
+                        span,
+                        batch,
+                    } => {
+                        for (position, id) in positions(replica.partition, span).zip(ids(batch)) {
+                            let log = self.logs.entry((replica.partition, replica.broker));
+                            let (log, copies) =
+                                (log.or_default(), self.copies.entry(id).or_default());
+                            let is_in_log =
+                                |copy: &Position| log.get(copy.2 as usize) == Some(copy);
+                            self.duplicated += u64::from(copies.iter().any(is_in_log));
+                            copies.push(position);
+                            log.push(position);
+                            self.content.insert(position, id);
+                        }
+                        self.find_lost(at, ids(batch));
+                    }
+                    RecordEvent::Expired { partition, span } => {
+                        self.expired.extend(positions(partition, span))
+                    }
+                    RecordEvent::Replicated { replica, span } => {
+                        self.log(replica).extend(positions(replica.partition, span))
+                    }
+                    RecordEvent::Read {
+                        consumer,
+                        partition,
+                        span,
+                    } => {
+                        for position in positions(partition, span) {
+                            self.read_again += u64::from(!self.read.insert((consumer, position)));
+                        }
+                    }
+                    _ => {}
+                }
+            }
+            Event::Change(Change::Truncation(it)) => self
+                .log(replica(it.partition, it.broker))
+                .truncate(it.to as usize),
+            &Event::Change(Change::LogDeleted {
+                partition, broker, ..
+            }) => self.log(replica(partition, broker)).clear(),
+            &Event::Change(Change::Election(LeaderChange {
+                partition,
+                to: Some(broker),
+                ..
+            })) => self.elected[partition] = broker,
+            Event::Change(Change::Role(it)) if it.leads && !it.is_starting => {
+                self.lead(at, replica(it.partition, it.broker), it.leader_epoch)
+            }
+            &Event::Evidence(Evidence::LeaderServes { replica, epoch }) => {
+                self.lead(at, replica, epoch)
+            }
+            Event::Change(Change::Role(it))
+                if !it.leads && self.latest[it.partition].0 == it.broker =>
+            {
+                let log = self.log(replica(it.partition, it.broker)).clone();
+                self.latest[it.partition].2.get_or_insert(log);
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,462 @@
+//! Relations between two runs of a generated scenario, or between a run and its trace. They know no
+//! expected value, so they can find a false pass that nobody has thought of.
+//!
+//! `PROPTEST_CASES=5000 PROPTEST_RNG_SEED=1` runs more and other cases.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::path::Path;
+
+use isrlab_runner::{CheckKind, Outcome, Plan, Results, Run, Sampling, Status};
+use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::*;
+use isrlab_sim::cluster::metric::Component;
+use isrlab_sim::cluster::{METRICS, MetricId, NoObserver, ReadAt, Tee};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::ClientProfile;
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{TestRunner, contextualize_config};
+
+use crate::common::*;
+use crate::naive::{NaiveChecker, NaiveLags};
+
+/// Tests a relation on many cases. It returns a list of situations, and whether the case had each.
+/// At least 2 % of the cases must have each situation, or a pass would mean nothing.
+fn relation<T: std::fmt::Debug, const N: usize>(
+    name: &str,
+    inputs: impl Strategy<Value = (Case, T)>,
+    test: impl Fn(&Case, T) -> Result<[(&'static str, bool); N], TestCaseError>,
+) {
+    let mut runner = TestRunner::new(contextualize_config(config(150)));
+    let cases = runner.config().cases;
+    let (mut situations, mut failures) = (BTreeMap::<_, u32>::new(), Vec::new());
+    for number in 0..cases {
+        let (case, choice) = inputs.new_tree(&mut runner).unwrap().current();
+        match test(&case, choice) {
+            Ok(found) => found.into_iter().for_each(|(name, occurred)| {
+                *situations.entry(name).or_default() += u32::from(occurred)
+            }),
+            Err(error) => {
+                let path =
+                    Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{number}.toml"));
+                std::fs::write(&path, case.0.source_text()).unwrap();
+                println!("{}: {error}", path.display());
+                failures.push(case);
+            }
+        }
+    }
+    println!("{name}: {situations:?} in {cases} cases");
+    if let Some(case) = failures.iter().min_by_key(|it| it.0.source_text().len()) {
+        panic!(
+            "{} of {cases} cases fail. The shortest is:{case:?}",
+            failures.len()
+        );
+    }
+    assert!(situations.values().all(|count| count * 50 >= cases));
+}
+
+/// The fuzzer's clusters, with any profile, `acks` and kind of fault. They have few faults, so that one
+/// failure does not cover another. Some get what the fuzzer never draws.
+fn scenarios() -> impl Strategy<Value = Case> {
+    let keys = [("duration", "40s"), ("fuzz.faults.max", "4")];
+    let base = with_keys(&unsafe_base(FaultKind::all()), &keys);
+    let newest: Profile = base.profiles()[0].clone();
+    let sometimes = || prop::bool::weighted(0.3);
+    let choices = (
+        prop::option::weighted(0.3, 200..4_000u64),
+        prop::option::weighted(0.2, any::<Index>()),
+        prop::option::weighted(0.3, any::<Index>()),
+        [sometimes(), sometimes()],
+    );
+    let cases = cases(base, prop_oneof![profiles(), Just(newest)]);
+    (cases, choices).prop_map(
+        |(case, (timeout_ms, isolated, endless, [has_topic, has_consumers]))| {
+            case.edit(|file| {
+                if let Some(timeout_ms) = timeout_ms {
+                    give_up_early(&mut file.producers[0], timeout_ms);
+                }
+                if has_topic {
+                    add_topic(file, "second", vec![2, 1]);
+                    add_producer(file, "second");
+                }
+                if has_consumers {
+                    add_consumers(file);
+                }
+                if let Some(client) = isolated {
+                    isolate(file, client);
+                }
+                if let Some(index) = endless.filter(|_| !file.faults.is_empty()) {
+                    let fault = index.get_mut(&mut file.faults);
+                    fault.restart_after = None;
+                    if fault.every.is_none() {
+                        fault.length = fault.length.and(Some(Duration::from_millis(7_200_000)));
+                    }
+                }
+            })
+        },
+    )
+}
+
+fn give_up_early(producer: &mut Producer, timeout_ms: u64) {
+    producer.client_version = Some(ClientVersion(ClientProfile::NEWEST));
+    producer.settings.set("linger.ms", 0);
+    producer.settings.set("request.timeout.ms", timeout_ms);
+    producer
+        .settings
+        .set("delivery.timeout.ms", timeout_ms * 3 / 2);
+}
+
+fn add_topic(file: &mut ScenarioFile, name: &str, replicas: Vec<i32>) {
+    file.topics.push(Topic {
+        name: name.into(),
+        replicas: vec![replicas],
+        min_insync_replicas: Some(1),
+        ..Topic::default()
+    });
+}
+
+fn add_producer(file: &mut ScenarioFile, topic: &str) {
+    file.producers.push(Producer {
+        name: format!("to-{topic}"),
+        topic: Some(topic.into()),
+        ..file.producers[0].clone()
+    });
+}
+
+/// Cuts one producer or consumer off from all brokers.
+fn isolate(file: &mut ScenarioFile, client: Index) {
+    let producers = file.producers.iter().map(|it| &it.name);
+    let names = Vec::from_iter(producers.chain(file.consumers.iter().map(|it| &it.name)));
+    file.faults.push(Fault {
+        name: "isolation".into(),
+        kind: FaultKind::Partition,
+        at: Duration::from_millis(5_300),
+        length: Some(Duration::from_millis(12_000)),
+        from: vec![Node::Client(client.get(&names).to_string())],
+        ..Fault::default()
+    });
+}
+
+/// The naive checkers know no mirrors and no stored records. They assume that consumers begin at offset 0.
+fn traceable(case: Case) -> Case {
+    case.edit(|file| {
+        file.mirrors.clear();
+        file.faults.retain(|it| !it.kind.needs_mirror());
+        (file.topics[0].size, file.topics[0].record_bytes) = (None, None);
+        for consumer in &mut file.consumers {
+            consumer.start = None;
+            consumer.settings.set("auto.offset.reset", "earliest");
+        }
+    })
+}
+
+/// Constant latencies and no limits, so that one record does not delay or redraw another.
+fn without_contention(case: Case) -> Case {
+    case.edit(|file| {
+        file.brokers.clear();
+        for link in file.links.values_mut() {
+            (link.latency, link.bandwidth) = (Some(SimDuration::from_millis(7).into()), None);
+        }
+        file.faults.retain(|it| it.network_bandwidth.is_none());
+    })
+}
+
+fn expect(file: &mut ScenarioFile, condition: &str) {
+    file.expectations.push(Expect {
+        that: format!("condition {}", file.expectations.len()),
+        holds: Some(condition.into()),
+        ..Expect::default()
+    });
+}
+
+/// Adds the same limit as an expectation and as an invariant.
+fn limit_outages(file: &mut ScenarioFile, limit_ms: u64) {
+    expect(file, &format!("unavailable_ms_max <= {limit_ms}ms"));
+    file.invariants.push(Invariant {
+        name: "writes".into(),
+        condition: "writable".into(),
+        premise: None,
+        within: Some(format!("{limit_ms}ms")),
+    });
+}
+
+/// Does what `isrlab replay --strict` does.
+fn replay(scenario: &Scenario) -> (Run, Results) {
+    let plan = Plan {
+        strict: true,
+        ..Plan::replay(scenario.clone(), "case")
+    };
+    let cell = plan.prepare(0).unwrap();
+    let run = isrlab_runner::run(
+        &cell,
+        scenario.seed(),
+        Sampling::ForChecks,
+        &mut NoObserver,
+        &mut |_| true,
+    );
+    let run = run.unwrap().unwrap();
+    let Ok(results) = Results::of::<Infallible>(&plan, [Ok(run.record.clone())]);
+    (run, results)
+}
+
+fn status(run: &Run, kind: CheckKind) -> Status {
+    let check = run.record.checks.iter().find(|it| it.kind == kind);
+    check.unwrap().status
+}
+
+/// Returns the checks that `--strict` rejects, except those about the generator's idle faults and settings.
+fn objections(results: &Results) -> Vec<String> {
+    let rejected = results.checks.iter().filter(|it| {
+        it.outcome > Outcome::Skipped
+            && !matches!(it.check.kind, CheckKind::Fault | CheckKind::Setting)
+    });
+    Vec::from_iter(rejected.map(|it| format!("{}: {}", it.check.name, it.check.evidence)))
+}
+
+/// Times from 1 ms to about a minute. Each magnitude is equally likely.
+fn lengths() -> impl Strategy<Value = SimDuration> {
+    (0..16u32)
+        .prop_flat_map(|bits| 1u64 << bits..2 << bits)
+        .prop_map(SimDuration::from_millis)
+}
+
+#[test]
+fn a_comment_a_name_or_a_default_changes_no_verdict() {
+    let cases = scenarios().prop_map(|case| {
+        case.edit(|file| {
+            limit_outages(file, 8_000);
+            expect(file, "records_lost == 0 && isr_shrinks <= 2");
+        })
+    });
+    relation("cosmetic", (cases, 0..7usize), |case, choice| {
+        let spec = case.spec();
+        let (brokers, producer) = (&spec.replication, &spec.producers[0].settings);
+        let time = |it: SimDuration| format!("{}ms", it.as_millis());
+        let (key, value) = &[
+            (
+                "replica.lag.time.max.ms",
+                time(brokers.replica_lag_time_max),
+            ),
+            (
+                "replica.fetch.wait.max.ms",
+                time(brokers.replica_fetch_wait_max),
+            ),
+            (
+                "min.insync.replicas",
+                brokers.min_insync_replicas.to_string(),
+            ),
+            (
+                "unclean.leader.election.enable",
+                brokers.unclean_leader_election.to_string(),
+            ),
+            ("producer.p0.linger.ms", time(producer.linger)),
+            (
+                "producer.p0.request.timeout.ms",
+                time(producer.request_timeout),
+            ),
+            ("outage.threshold", time(spec.outage_threshold)),
+        ][choice];
+        let renamed = case.edit(|file| file.title = "Another title".into());
+        let text = format!("# A comment.\n{}", renamed.0.source_text());
+        // A file may have the name of a built-in scenario.
+        let other = with_keys(
+            &Scenario::parse(&text, "kafka-4485.toml").unwrap(),
+            &[(key, value)],
+        );
+        let [before, after] = [&case.0, &other].map(|scenario| {
+            let (run, results) = replay(scenario);
+            let checks = run
+                .record
+                .checks
+                .iter()
+                .map(|it| (it.name.clone(), it.status));
+            (
+                results.outcome(),
+                Vec::from_iter(checks),
+                Vec::from_iter(run.record.values()),
+            )
+        });
+        prop_assert_eq!(&before, &after, "with {}={}", key, value);
+        Ok([
+            ("passes", before.0 <= Outcome::Tolerated),
+            ("fails", before.0 == Outcome::Failed),
+        ])
+    });
+}
+
+/// The other topic has one replica. Otherwise its records would end the waits of shared fetches.
+#[test]
+fn a_producer_of_another_topic_changes_no_outage_or_lag() {
+    let cases = (scenarios().prop_map(without_contention), 1..=2)
+        .prop_map(|(case, broker)| case.edit(|file| add_topic(file, "other", vec![broker])));
+    relation("bystander", (cases, Just(())), |case, ()| {
+        let joined = case.edit(|file| add_producer(file, "other"));
+        let runs = [case, &joined].map(|it| it.run(&mut NoObserver, None));
+        let [alone, beside] = runs.each_ref().map(|it| {
+            let (_other, partitions) = it.history.outages.observed.partitions.split_last().unwrap();
+            partitions
+        });
+        prop_assert_eq!(alone, beside);
+        for metric in METRICS.iter().filter(|it| {
+            use Component::*;
+            let is_of_reader = matches!(it.needs, Consumers | Mirrors | ShareGroups);
+            is_of_reader && it.read_at == ReadAt::EndOfLoad || it.id == MetricId::LagMessagesMax
+        }) {
+            prop_assert_eq!(
+                metric.value(&runs[0]),
+                metric.value(&runs[1]),
+                "{}",
+                metric.name
+            );
+        }
+        let is_set = |id: MetricId| id.metric().value(&runs[0]).unwrap().as_f64() > 0.0;
+        Ok([
+            ("outage", alone.iter().any(|it| !it.listed().is_empty())),
+            ("consumer", runs[0].consumers.lag_max > 0),
+            ("mirror", is_set(MetricId::MirrorBacklogMax)),
+            ("share group", is_set(MetricId::ShareBacklogMax)),
+        ])
+    });
+}
+
+/// Later records move the events of the whole run a little, so the limit is three quarters of its wait.
+#[test]
+fn a_shorter_run_hides_no_loss_and_no_wait() {
+    let cases = scenarios().prop_map(traceable).prop_map(without_contention);
+    relation("cut", (cases, lengths()), |case, delay| {
+        let spec = case.spec();
+        let mut trace = NaiveChecker::new(&spec);
+        let whole = case.run(&mut trace, None);
+        let starts = case.file().faults.iter().map(|it| it.at.time());
+        let last_fault = starts.chain(whole.last_fault).max().unwrap_or_default();
+        let cut = SimTime::from_millis((last_fault + delay).as_millis()).min(spec.end_of_load());
+
+        let has_loss = trace.first_lost_offer().is_some_and(|at| at < cut);
+        let waits = trace.waits(SimTime::from_nanos(whole.duration_ns));
+        let earlier = waits.iter().filter(|it| it.2 < cut);
+        let wait = earlier.map(|it| it.3 - it.2).max().unwrap_or_default();
+        let limit = SimDuration::from_millis(wait.as_millis() * 3 / 4);
+        let has_wait = limit > spec.outage_threshold;
+        let conditions = [
+            has_loss.then(|| "records_lost == 0".to_owned()),
+            has_wait.then(|| format!("produce_wait_ms_max <= {limit}")),
+        ];
+        let mut is_only_cut_short = false;
+        for condition in conditions.into_iter().flatten() {
+            let duration = (cut - SimTime::ZERO).to_string();
+            let limited = case.edit(|file| expect(file, &condition));
+            let (run, results) = replay(&with_keys(&limited.0, &[("duration", &duration)]));
+            prop_assert!(
+                !objections(&results).is_empty(),
+                "{condition} passes with --duration {duration}"
+            );
+            is_only_cut_short |= status(&run, CheckKind::Expectation) == Status::Held;
+        }
+        Ok([
+            ("loss", has_loss),
+            ("wait", has_wait),
+            ("the values so far pass", is_only_cut_short),
+        ])
+    });
+}
+
+#[test]
+fn the_trace_gives_the_same_outages_losses_and_lags() {
+    relation(
+        "trace",
+        (scenarios().prop_map(traceable), Just(())),
+        |case, ()| {
+            let spec = case.spec();
+            let (mut records, mut lags) = (NaiveChecker::new(&spec), NaiveLags::new(&spec));
+            let summary = case.run(&mut Tee::new(&mut records, &mut lags), None);
+            // Its outages are the merged waits of all late records, so none is shorter than such a wait.
+            records.compare(&spec, &summary)?;
+            let is_exact = lags.compare(summary.at(ReadAt::EndOfLoad))?;
+            Ok([
+                ("outage", summary.history.records.delayed > 0),
+                ("loss", summary.history.records.lost > 0),
+                ("failure", summary.history.records.failed > 0),
+                ("follower lag", is_exact && summary.lag_messages_max > 10),
+                ("consumer lag", is_exact && summary.consumers.lag_max > 10),
+            ])
+        },
+    );
+}
+
+#[test]
+fn writable_agrees_with_the_longest_outage() {
+    let distances = prop_oneof![select(&[0i64, 1]), -20_000..20_000i64];
+    relation("writable", (scenarios(), distances), |case, distance_ms| {
+        let spec = case.spec();
+        let linger = spec
+            .producers
+            .iter()
+            .map(|it| it.settings.linger)
+            .max()
+            .unwrap();
+        let longest = case
+            .run(&mut NoObserver, None)
+            .history
+            .outages
+            .observed
+            .longest();
+        let lowest_ms = (linger + spec.outage_threshold).as_millis() + 1;
+        let limit_ms = lowest_ms.max(longest.as_millis().saturating_add_signed(distance_ms));
+        let (run, _) = replay(&case.edit(|file| limit_outages(file, limit_ms)).0);
+        let expectation = status(&run, CheckKind::Expectation);
+        prop_assert_eq!(
+            status(&run, CheckKind::Invariant),
+            expectation,
+            "within {}ms",
+            limit_ms
+        );
+        Ok([
+            (
+                "holds despite an outage",
+                expectation == Status::Held && !longest.is_zero(),
+            ),
+            ("violated", expectation == Status::Violated),
+        ])
+    });
+}
+
+#[test]
+fn a_healthy_cluster_passes_for_every_duration() {
+    let cases = scenarios().prop_map(|case| {
+        case.edit(|file| {
+            file.faults.clear();
+            file.topics[0].max_message_bytes = None;
+            limit_outages(file, 10_000);
+            expect(
+                file,
+                "records_lost == 0 && records_failed == 0 && records_pending == 0",
+            );
+            expect(file, "records_acked == records_offered");
+            expect(
+                file,
+                "produce_wait_ms_max <= 10s && produce_latency_max_ms <= 10s",
+            );
+        })
+    });
+    // At a whole second, a constant load offers a record at the last instant.
+    let durations = prop_oneof![lengths(), (1..60u64).prop_map(SimDuration::from_secs)];
+    relation("healthy", (cases, durations), |case, duration| {
+        let (run, results) = replay(&with_keys(&case.0, &[("duration", &duration.to_string())]));
+        let records = run.summary.at(ReadAt::EndOfLoad).history.records;
+        let objections = objections(&results);
+        prop_assert!(
+            records.offered == 0 || objections.is_empty(),
+            "--duration {duration}: {objections:?}"
+        );
+        Ok([
+            ("records in flight", records.pending > 0),
+            (
+                "all records done",
+                records.offered > 0 && records.pending == 0,
+            ),
+        ])
+    });
+}
