@@ -41,7 +41,7 @@ pub struct Interval {
     /// Failed attempts to send a batch.
     pub errors: u64,
     /// The longest wait of the records that were offered in this interval, whatever their outcome.
-    /// A wait lasts from the offer until the record succeeds or fails, or the run ends.
+    /// A wait lasts from the offer until the record is acknowledged and committed, as for an outage.
     pub wait_max: SimDuration,
     /// The sum of those waits, in nanoseconds.
     wait_sum: u128,
@@ -139,12 +139,24 @@ impl Overview {
         &mut self.intervals[index]
     }
 
+    /// Counts a wait in the interval of its offer. It does not need [`Overview::advance`].
     #[inline]
     pub(super) fn add_wait(&mut self, offered_at: SimTime, wait: SimDuration, records: u32) {
-        let interval = self.at(offered_at);
+        let index = (offered_at.as_nanos() / self.interval.as_nanos()) as usize;
+        let last = self.intervals.len() - 1;
+        let interval = &mut self.intervals[index.min(last)];
         interval.wait_max = interval.wait_max.max(wait);
         interval.waits += u64::from(records);
         interval.wait_sum += u128::from(wait.as_nanos()) * u128::from(records);
+    }
+
+    /// Takes the waits of an overview with the same intervals.
+    pub(super) fn set_waits(&mut self, source: &Overview) {
+        for (interval, source) in self.intervals.iter_mut().zip(&source.intervals) {
+            interval.wait_max = source.wait_max;
+            interval.waits = source.waits;
+            interval.wait_sum = source.wait_sum;
+        }
     }
 
     pub(super) fn add_outages(&mut self, outages: &Timelines) {
