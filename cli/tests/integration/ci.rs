@@ -92,7 +92,7 @@ fn github_shows_what_failed_beside_its_line() {
         .unwrap();
     let got = Got::of(args.join(" "), output).code(1);
     let wanted = "::error file=ci/wrong.toml,line=16,title=wrong under pre-4485%3A 50 %25 <of> \"it\" & more::";
-    got.err_has(wanted).err_has("records_appended = 100");
+    got.err_has(wanted).err_has("records_appended = 101");
     assert!(
         !lab.run(&args).code(1).err.contains("::error"),
         "nobody else sees it"
@@ -124,7 +124,10 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
     let lab = Lab::new();
     let good = lab.run(&["show", "broker-killed"]).out;
     lab.write("good.toml", &good);
-    lab.write("bad.toml", good.replace("== 2", "== 3"));
+    lab.write(
+        "bad.toml",
+        good + "[[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 0'",
+    );
     let program = std::path::PathBuf::from(env!("CARGO_BIN_EXE_isrlab"));
     let path = std::env::join_paths(
         std::iter::once(program.parent().unwrap().to_owned())

@@ -6,7 +6,7 @@ use crate::common::*;
 fn a_library_scenario_holds_and_writes_its_folder() {
     let lab = Lab::new();
     let got = lab.run(&["replay", "kafka-4485-stall"]).code(0).err_is("");
-    let got = got.out_has("replicas left the ISR and came back under pre-4485");
+    let got = got.out_has("stays-in-isr is violated as expected under pre-4485");
     got.out_has("Files in isrlab-out/kafka-4485-stall");
     let wanted = [
         "checks.csv",
@@ -36,7 +36,10 @@ fn another_profile_skips_the_expectations_of_the_library() {
         "kafka-2.0",
         "--no-files",
     ];
-    lab.run(&args).code(0).err_is("").out_has("was not tested");
+    lab.run(&args)
+        .code(0)
+        .err_is("")
+        .out_has("dropped expectations");
 }
 
 #[test]

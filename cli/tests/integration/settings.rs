@@ -412,7 +412,10 @@ fn a_scenario_names_a_reassignment_plan() {
     assert!(lab.read("r/plan.json").contains("log_dirs"));
     for (duration, verdict) in [
         ("5s", "for 2 partitions and finished at"),
-        ("1050ms", "move had completed 0 of 2 partitions"),
+        (
+            "1050ms --set link.follower.latency=1h",
+            "move had completed 0 of 2 partitions",
+        ),
     ] {
         lab.run_line(&format!(
             "isrlab replay s.toml --no-files --set duration={duration}"

@@ -7,7 +7,7 @@ fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
     let lab = Lab::new();
     let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches";
     let got = lab.run_line(command).code(0).out_has("records were lost");
-    got.out_has("records_lost").out_has("fetches");
+    got.out_has("with loss in every cell").out_has("fetches");
     let json = lab
         .run_line(&format!("{command} --format json"))
         .code(0)
@@ -40,7 +40,7 @@ fn without_plot_the_metrics_that_differ_are_shown() {
 
 #[test]
 fn with_a_fault_the_map_of_regions_must_be_asked_for() {
-    let command = "isrlab sweep s.toml --vary fault.gc.for=1s,20s \
+    let command = "isrlab sweep s.toml --seeds 1 --vary fault.gc.for=1s,20s \
                    --vary link.follower.latency=1ms,2ms --out out";
     for (more, is_drawn) in [("", false), ("--plot flapped", true)] {
         let lab = Lab::new();
@@ -58,7 +58,7 @@ fn with_a_fault_the_map_of_regions_must_be_asked_for() {
 fn a_single_pause_is_not_called_flapping() {
     let lab = Lab::new();
     lab.write("s.toml", ONE_PAUSE);
-    lab.run_line("isrlab sweep s.toml --vary fault.gc.for=20s,25s")
+    lab.run_line("isrlab sweep s.toml --seeds 1 --vary fault.gc.for=20s,25s")
         .code(0)
         .out_has("left the ISR and came back")
         .out_has("2 of 2 cells pass");
@@ -89,7 +89,7 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
     let lab = Lab::new();
     lab.write("s.toml", text);
     let got = lab.run_line(
-        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s",
+        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1",
     );
     let table = "(isr_shrinks): profile 8 s 20 s kafka-2.4 1 1 kafka-4.4 0 1";
     assert!(

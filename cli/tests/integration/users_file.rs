@@ -67,15 +67,19 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
         "--duration 9s",
         "--set replica.lag.time.max.ms=9s",
     ] {
-        let command = format!("replay healthy {change} --no-files");
+        let command = format!("replay flapping-map {change} --no-files");
         run_in(&lab, &command)
             .code(0)
             .out_has("! No client was harmed")
             .out_has("dropped expectations");
         run_in(&lab, &format!("{command} --strict")).code(3);
     }
-    for same in ["--seed 2", "--set min.insync.replicas=1"] {
-        run_in(&lab, &format!("replay healthy {same} --no-files --strict")).code(0);
+    for same in ["--seed 2", "--set replica.fetch.backoff.ms=1000"] {
+        run_in(
+            &lab,
+            &format!("replay flapping-map {same} --no-files --strict"),
+        )
+        .code(0);
     }
 }
 
@@ -84,7 +88,7 @@ fn an_untested_cell_is_not_called_a_pass() {
     let lab = expecting("records_lost == 0");
     lab.write("s.toml", lab.read("s.toml") + "under = 'post-4485'");
     let vary = "--no-files --seeds 1 --vary replica.lag.time.max.ms=7s,10s";
-    for scenario in ["healthy", "s.toml --profile kafka-4.4"] {
+    for scenario in ["flapping-map", "s.toml --profile kafka-4.4"] {
         let got = run_in(&lab, &format!("sweep {scenario} {vary}"))
             .code(0)
             .out_has("untested in every cell");
@@ -146,7 +150,7 @@ fn the_evidence_of_several_seeds_is_closest_to_the_limit() {
         ("99 < records_appended", "min"),
         ("!(records_appended > 999)", "max"),
         (
-            "records_lost <= 0 && isr_shrinks == 0 && records_appended < 999",
+            "records_lost <= 0 && records_failed == 0 && records_appended < 999",
             "max",
         ),
         ("records_appended > 200 && records_appended < 9999", "min"),

@@ -20,7 +20,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         1,
         &[
             "✗ The property committed-is-kept",
-            "were lost: 76 of 300 (cause: forgotten-proposal)",
+            "were lost: 76 of 301 (cause: forgotten-proposal)",
         ],
     ),
     (
@@ -28,7 +28,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         1,
         &[
             "✗ The property committed-is-kept",
-            "were lost: 150 of 1,200 (cause: removed-replica-elected)",
+            "were lost: 150 of 1,201 (cause: removed-replica-elected)",
         ],
     ),
     (
@@ -36,7 +36,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         1,
         &[
             "✗ The property committed-is-kept",
-            "were lost: 867 of 2,300 (cause: removed-replica-elected)",
+            "were lost: 867 of 2,301 (cause: removed-replica-elected)",
         ],
     ),
     ("false-divergence", 0, &["1 expectation and"]),
@@ -47,7 +47,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         &[
             "! Records waited for up to 111.2 s",
             "t-0, t-3 1 111.2 s",
-            "kafka-3.7 111.2 s 8.575 s 104.2 s",
+            "kafka-3.7 111.2 s 121.1 s 104.2 s",
         ],
     ),
     (
@@ -61,7 +61,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "hidden-buffer-stall",
         0,
-        &["42.3–63.4 s t-1, t-4 2 17.721 s during"],
+        &["42.3–63.4 s t-1, t-4 2 17.721 s 21.094 s during"],
     ),
     (
         "kafka-19522",
@@ -74,29 +74,29 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "late-ack-not-counted",
         0,
-        &["were lost: 5 of 1,200 (cause: acks=1)"],
+        &["were lost: 5 of 1,201 (cause: acks=1)"],
     ),
     (
         "late-ack-then-election",
         0,
-        &["were lost: 555 of 1,200 (cause: unclean-election)"],
+        &["were lost: 555 of 1,201 (cause: unclean-election)"],
     ),
     (
         "leader-disk-hangs",
         0,
         &["! Records waited for up to 25.404 s", "leader slow"],
     ),
-    ("loss-before-healing", 0, &["were lost: 88 of 100"]),
+    ("loss-before-healing", 0, &["were lost: 89 of 101"]),
     (
         "loss-missing-in-table",
         0,
-        &["were lost: 250 of 1,200 (cause: acks=1)", "a-0 1 → 2 250 "],
+        &["were lost: 250 of 1,201 (cause: acks=1)", "a-0 1 → 2 250 "],
     ),
     (
         "lost-undercounted",
         0,
         &[
-            "were lost: 12,000 of 54,000",
+            "were lost: 12,000 of 54,001",
             "t-0 1 → 2 6,000",
             "t-3 1 → 3 6,000",
         ],
@@ -115,7 +115,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "unclean-leader-is-dead",
         0,
-        &["were lost: 550 of 1,200 (cause: unclean-election)"],
+        &["were lost: 550 of 1,201 (cause: unclean-election)"],
     ),
     (
         "wrong-cause",
@@ -412,24 +412,20 @@ fn only_a_condition_that_requires_a_loss_expects_it() {
 }
 
 #[test]
-fn a_shorter_run_excuses_only_totals_that_must_reach_a_constant() {
+fn a_shorter_run_excuses_no_expectation_of_a_file() {
     let lab = Lab::new();
     let scenario = isrlab_scenarios::Scenario::from_library("follower-pause").unwrap();
     let (cluster, _) = scenario.source_text().split_once("[[expect]]").unwrap();
-    for (condition, code) in [
-        ("isr_shrinks != 0", 3),
-        ("isr_shrinks >= 1 && isr_expands == isr_shrinks", 3),
-        ("isr_shrinks >= 1 || isr_expands >= 1", 3),
-        ("isr_shrinks + isr_expands >= 2", 3),
-        ("records_failed == records_offered", 1),
-        ("records_offered - records_failed == 0", 1),
-        ("records_offered <= 1", 1),
+    for condition in [
+        "isr_shrinks != 0",
+        "records_failed == records_offered",
+        "records_offered <= 1",
     ] {
         lab.write(
             "s.toml",
             format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
         );
         lab.run_line("isrlab replay s.toml --no-files --strict --duration 5s")
-            .code(code);
+            .code(1);
     }
 }

@@ -322,17 +322,8 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
-    let faults = cells.iter().flat_map(|cell| &cell.spec.faults);
-    let has_fixed_times = faults
-        .map(|it| it.spread)
-        .max()
-        .is_some_and(|it| it.is_zero());
-    let timing = (plan.seeds.count > 1 && has_fixed_times).then(|| {
-        "Seeds move neither a fault's `at` nor the ISR checks. To vary their timing, give the fault a `spread`.".to_owned()
-    });
     parts
         .into_iter()
-        .chain(timing)
         .chain(rates)
         .chain(coarse)
         .chain(clients::differences(
