@@ -15,6 +15,8 @@ use crate::counterexample::{parse, run};
 /// Compares the simulator's steps with a schedule.
 struct Follower<'a> {
     schedule: &'a Schedule,
+    /// The schedule does not cover the time in which the run settles.
+    end: SimTime,
     next: usize,
     differences: Vec<String>,
     expectations: ExpectationObserver,
@@ -32,7 +34,7 @@ impl Observer for Follower<'_> {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             Event::Change(_) | Event::Sample(_) => self.expectations.event(at, event),
-            Event::Step(step) => {
+            Event::Step(step) if at <= self.end => {
                 let Some(wanted) = self.schedule.events.get(self.next) else {
                     self.differences
                         .push(format!("a step too many: {:?} at {at}", step.kind));
@@ -95,6 +97,7 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
     let expectations = ExpectationObserver::new(&read, profile);
     let mut follower = Follower {
         schedule: &schedule,
+        end: SimTime::ZERO + read.duration(),
         next: 0,
         differences: Vec::new(),
         expectations,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_runner::{Cell, Check, CheckKind, RunError, RunRecord, Status, simulate};
+use isrlab_sim::cluster::spec::TimerPhases;
 use isrlab_sim::cluster::{Change, ClusterSpec, Event, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Recovery, Violation};
@@ -101,6 +102,8 @@ impl<'a> Trigger<'a> {
         };
         let mut spec = cell.spec.clone();
         hide_socket_buffers(&mut spec);
+        // As in `Plan::new`.
+        spec.timer_phases = TimerPhases::Fixed;
         let ((simulated, first), mut steps) = (run(&spec, 0)?, BTreeMap::new());
         let violation = predicted(&simulated).copied().min_by_key(|it| it.property);
         if let Some(violation) = &violation {

@@ -401,6 +401,7 @@ fn a_total_does_not_hide_one_stuck_partition() {
 fn a_crash_raises_the_lag_although_nothing_is_produced() {
     // Each partition gets 25 records. The flush at 8 s covers 20 of them.
     let text = four_partitions("10s", &format!("{MIRROR}offset.flush.interval.ms = '8s'\n"));
+    let text = format!("timer.phases = 'fixed'\n{text}");
     let parts = ["never rose while nothing was produced to it: flushed, jira, jira-corrected"];
     assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Mark::Ok, &parts);
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";

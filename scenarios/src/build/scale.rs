@@ -3,7 +3,7 @@
 //! Only the producers' specifications change, so the run takes the same code paths. The bytes per
 //! second stay the same, and no request is larger than one that the exact producer could send.
 
-use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec, Partitioner, ProducerSpec};
+use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec, Partitioner, ProducerSpec, TimerPhases};
 use isrlab_sim::engine::{SimDuration, SimTime};
 
 use crate::file::LoadScale;
@@ -35,10 +35,12 @@ pub(super) fn apply(scale: Option<LoadScale>, spec: &mut ClusterSpec) {
         if factor > 1 {
             let producer = &mut spec.producers[index];
             merge_arrivals(producer, factor);
-            // Clones would otherwise send their large requests at the same time.
-            if let Arrivals::Constant {
-                first, interval, ..
-            } = &mut producer.arrivals
+            // Producers would otherwise send their large requests at the same time. Random phases
+            // already shift clones.
+            if !(producer.is_clone && spec.timer_phases == TimerPhases::Random)
+                && let Arrivals::Constant {
+                    first, interval, ..
+                } = &mut producer.arrivals
             {
                 *first += *interval / count * index as u64;
             }

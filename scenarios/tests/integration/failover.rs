@@ -301,7 +301,7 @@ fn a_late_isr_change_notification_delays_the_preferred_election() {
         ("2.6", 90, "", 97),
     ] {
         let text = format!(
-            "title = 'late'\nduration = '160s'\nbrokers = 3\ncompare = 'kafka-{version}'
+            "title = 'late'\ntimer.phases = 'fixed'\nduration = '160s'\nbrokers = 3\ncompare = 'kafka-{version}'
             settings = {{ 'leader.imbalance.check.interval.seconds' = 50, 'replica.lag.time.max.ms' = 1000 }}
             topic = [{{ name = 't', replicas = [1, 2, 3] }}]
             producer = [{{ name = 'app', rate = '10/s' }}]

@@ -117,7 +117,10 @@ fn a_custom_rule_is_judged_by_what_it_does_on_any_version() {
 
 #[test]
 fn a_run_in_which_nobody_could_time_out_does_not_test_stays_in_isr() {
-    let text = format!("{}compare = 'kafka-0.10.1'", BUSY.replace("40s", "3s"));
+    let text = format!(
+        "{}compare = 'kafka-0.10.1'\ntimer.phases = 'fixed'",
+        BUSY.replace("40s", "3s")
+    );
     let scenario = Scenario::parse(&text, "short").unwrap();
     let summary = crate::outcome::safe_run(&scenario, &scenario.profiles()[0], 1);
     assert!(summary.exercised.isr_checks > 0);

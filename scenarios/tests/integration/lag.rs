@@ -94,7 +94,8 @@ fn a_mirror_is_sampled_once_for_each_rule() {
         ("jira-corrected", Some(4), Some(50)),
         ("last-polled", Some(5), Some(50)),
         ("end-offsets", None, Some(1_050)),
-        ("flushed", None, Some(0)),
+        // The lags are checked every 100 ms.
+        ("flushed", None, Some(50)),
     ];
     let got: Vec<_> = samples
         .0

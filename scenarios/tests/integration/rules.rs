@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use isrlab_scenarios::{OwnRule, RuleFile, Scenario, rule_library};
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, ReadAt, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::properties::{Property, Subject};
 use isrlab_sim::protocol::expression::{Expression, Unit};
@@ -14,6 +14,7 @@ use snapbox::IntoData;
 
 /// One record arrives every 100 ms, and the fetches of broker 2 stall from 10 s to 30 s. Checks are 5 s apart.
 const PAUSE: &str = r#"title = "T"
+timer.phases = "fixed"
 duration = "80s"
 brokers = 2
 compare = "equal-leo"
@@ -115,11 +116,17 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
             let built_in = run(scenario, &Profile::of_isr(isr_profile));
             let mut printed = run(scenario, &own_rule(&file).alone());
             // A rule from a file promises other properties. It must keep `stays-in-isr`, even if its base need not.
-            if !Property::StaysInIsr.applies(&Subject::of(&Profile::of_isr(isr_profile))) {
-                let violations = &mut printed.1.history.violations;
-                violations.retain(|it| it.property != Property::StaysInIsr);
-            }
-            printed.1.history.evaluations = built_in.1.history.evaluations.clone();
+            let is_promised =
+                Property::StaysInIsr.applies(&Subject::of(&Profile::of_isr(isr_profile)));
+            let align = |summary: &mut RunSummary, at| {
+                let history = &mut summary.history;
+                history
+                    .violations
+                    .retain(|it| is_promised || it.property != Property::StaysInIsr);
+                history.evaluations = built_in.1.at(at).history.evaluations.clone();
+            };
+            align(&mut printed.1, ReadAt::Settled);
+            align(printed.1.end_of_load.as_mut().unwrap(), ReadAt::EndOfLoad);
             let text = |results| format!("{isr_profile}, {}: {results:#?}", scenario.name());
             snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
             shrinks += built_in.0.shrinks.len();

@@ -2,7 +2,9 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Event, LagParts, LagSummary, NoObserver, Observer, Outlook, RunOptions};
+use isrlab_sim::cluster::{
+    Event, LagParts, LagSummary, NoObserver, Observer, Outlook, ReadAt, RunOptions,
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
 
@@ -66,7 +68,7 @@ impl Samples {
         let mut samples = Samples::default();
         let mut simulation = Simulation::new(&spec, 1).unwrap();
         let result = simulation.run(&RunOptions::default(), &mut samples, &mut |_| true);
-        let lag = result.unwrap().1.lag;
+        let lag = result.unwrap().1.at(ReadAt::EndOfLoad).lag.clone();
         samples.acknowledged = lag.groups.acknowledged;
         samples.dropped = lag.readers["g"].dropped();
         samples.acquired.dedup();
@@ -282,7 +284,7 @@ fn lag_of(text: &str) -> LagSummary {
     let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     let mut simulation = Simulation::new(&spec, 1).unwrap();
     let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-    result.unwrap().1.lag
+    result.unwrap().1.at(ReadAt::EndOfLoad).lag.clone()
 }
 
 #[test]
@@ -540,4 +542,20 @@ fn without_a_minimum_a_member_does_not_wait_at_empty_brokers() {
     assert!(eager > 90 && waiting < 10, "{eager} {waiting}");
     let without_wait = format!("{text} = 1").replace("wait.ms = 9000", "wait.ms = 0");
     assert!(lag_of(&without_wait).groups.acknowledged > 90);
+}
+
+#[test]
+fn the_counts_include_the_records_that_are_finished_while_the_run_settles() {
+    let scenario = parse(
+        "kafka-4.4",
+        &batch(10),
+        "start = '39990ms'\nshare.auto.offset.reset = 'earliest'\nprocess.time = '15ms'",
+    )
+    .unwrap();
+    let summary = crate::outcome::safe_run(&scenario, &scenario.profiles()[0], 1);
+    let acknowledged = |at| summary.at(at).lag.groups.acknowledged;
+    assert_eq!(
+        [ReadAt::EndOfLoad, ReadAt::Settled].map(acknowledged),
+        [0, 10]
+    );
 }

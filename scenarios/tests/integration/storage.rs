@@ -3,7 +3,7 @@
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    Change, Event, Interest, IsrChangeKind, Observer, RunOptions, RunSummary,
+    Change, Event, Interest, IsrChangeKind, Observer, ReadAt, RunOptions, RunSummary,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Allowance, Cause, RecordEvent, Recovery, Span};
@@ -61,7 +61,7 @@ impl Observer for Run {
 /// Three of four brokers have topic `a`. `topic` and `producer` are further keys of their tables.
 fn text(topic: &str, producer: &str, rest: &str) -> String {
     format!(
-        "title = 'T'\nduration = '150s'\nbrokers = 4\n\
+        "title = 'T'\ntimer.phases = 'fixed'\nduration = '150s'\nbrokers = 4\n\
          topic = [{{ name = 'a', replicas = [1, 2, 3], {topic} }}]\n\
          producer = [{{ name = 'app', topic = 'a', acks = 'all', record.bytes = 1000, {producer} }}]\n{rest}"
     )
@@ -314,7 +314,7 @@ fn a_later_consumer_begins_where_its_reset_policy_says() {
         let run = run(&text("size = '20MB'", producer, &rest));
         assert!(run.first_read >= Some(SimTime::from_millis(12_000)));
         assert_eq!(run.summary.history.violations, []);
-        let caught_up = run.summary.consumers.caught_up_ns;
+        let caught_up = run.summary.at(ReadAt::EndOfLoad).consumers.caught_up_ns;
         let seconds = caught_up.map(|ns| SimDuration::from_nanos(ns).as_millis() / 1_000);
         (run.reads[0].1.start, seconds)
     };

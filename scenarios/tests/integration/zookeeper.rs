@@ -174,7 +174,10 @@ fn a_new_controller_can_elect_a_replica_that_its_predecessor_began_to_remove() {
         "kind = 'crash', broker = 1, at = '15s', restart.after = '45s'",
         "kind = 'crash', broker = 4, at = '15s', restart.after = '45s'",
     ];
-    let released = run("3.6-zk", &faults);
+    let released = run_text(
+        "3.6-zk",
+        &format!("timer.phases = 'fixed'\n{}", text(&faults)),
+    );
     assert_eq!(released.leaders, [Some(2), Some(1)]);
     // Broker 1 had stopped waiting for broker 2.
     assert_eq!(

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec, TimerPhases};
 use isrlab_sim::cluster::{
-    BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
+    BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer, ReadAt,
     RunOptions,
 };
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
@@ -36,6 +36,7 @@ pub(super) fn run(
 ) -> Result<Option<Values>> {
     let spec = &with_random_phases(spec, warm_up_ms, seed);
     let mut run = Collector {
+        end: SimTime::ZERO + spec.duration,
         has_wide_reader: has_wide_reader(spec),
         mirror: spec
             .lag
@@ -53,6 +54,7 @@ pub(super) fn run(
     let is_running = || !stop.load(Ordering::Relaxed);
     let result = Simulation::new(spec, seed)?.run(&options, &mut run, &mut |_| is_running());
     let (_, summary) = result.map_err(Error::SelfCheck)?;
+    let summary = summary.at(ReadAt::EndOfLoad);
     if spec.producers.iter().all(|it| it.settings.retries == 0) {
         run.measured.errors.clear();
     }
@@ -106,6 +108,8 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
 
 #[derive(Default)]
 struct Collector {
+    /// A recording ends with the load, so later events do not count.
+    end: SimTime,
     has_wide_reader: bool,
     /// The indexes of a mirror's first producer and first consumer. The scenario's own clients come before them.
     mirror: Option<(u32, u32)>,
@@ -127,6 +131,7 @@ impl Observer for Collector {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let (at_ms, measured) = (at.as_millis() as i64, &mut self.measured);
         match event {
+            _ if at > self.end => {}
             Event::Change(Change::Broker(it)) if it.kind == BrokerChangeKind::Halted => {
                 measured.exited.insert(it.broker);
             }

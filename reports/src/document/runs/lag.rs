@@ -2,7 +2,9 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::cluster::{Backlog, LagCounts, Outlook, PartitionLag, ReaderSummary, TaskState};
+use isrlab_sim::cluster::{
+    Backlog, LagCounts, Outlook, PartitionLag, ReadAt, ReaderSummary, TaskState,
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::mirror::LagRule;
 use itertools::{Either, Itertools};
@@ -146,7 +148,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
             )
         }))
     }));
-    blocks.extend(details.notes(|run| match run.summary.lag.groups.refused {
+    blocks.extend(details.notes(|run| match run.summary.at(ReadAt::EndOfLoad).lag.groups.refused {
         0 => vec![],
         records => vec![format!(
             "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms) or were lost",

@@ -45,15 +45,18 @@ impl Cluster {
         }
     }
 
-    /// Schedules an event after `interval`, or earlier so that one falls on the end of the scenario.
+    /// Schedules an event after `interval`, or earlier so that one falls on the end of the load.
+    /// None follows that one.
     fn repeat(&mut self, event: Event, interval: SimDuration) {
         let (now, end) = (self.now(), self.spec.lag.last_sample);
-        let limit = if now < end { end } else { SimTime::MAX };
-        self.environment
-            .scheduler
-            .schedule(limit.min(now + interval), event);
+        if now < end {
+            self.environment
+                .scheduler
+                .schedule(end.min(now + interval), event);
+        }
     }
 
+    /// Updates the summary of mirrors and share groups.
     pub(super) fn check_lags(&mut self, observer: &mut dyn Observer) {
         self.repeat(Event::CheckLags, self.spec.lag.check_interval);
         for task in 0..self.lag.mirrors.len() {

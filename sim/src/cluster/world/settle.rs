@@ -85,12 +85,16 @@ impl Cluster {
                 }
             }
         };
+        if self.now() > self.spec.end_of_load() {
+            self.check_lags(&mut Tee::new(checker, observer));
+        }
         let operations = self.operators.values().filter(|it| it.is_unfinished());
         let cut_short = operations
             .map(|it| CutShort::Operation(it.summary.name.clone()))
             .chain(changes.0.into_values())
             .chain(self.unsettled_partitions())
             .chain(self.reader_behind().map(CutShort::Backlog))
+            .chain(self.silent_broker().map(CutShort::SilentBroker))
             .collect();
         Settled {
             end,
@@ -102,7 +106,7 @@ impl Cluster {
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
         !self.operators.values().any(|it| it.has_next_poll)
-            && !self.has_silent_broker()
+            && self.silent_broker().is_none()
             && self.reader_behind().is_none()
             && self.unsettled_partitions().next().is_none()
             && !self.has_silent_member(now)
@@ -144,13 +148,14 @@ impl Cluster {
         after_fault.max(self.spec.end_of_load() - period * 2)
     }
 
-    /// Whether a broker still has its session, although the controller does not hear from it.
-    fn has_silent_broker(&self) -> bool {
+    /// Returns the `broker.id` of a broker that still has its session, although the controller does not hear from it.
+    fn silent_broker(&self) -> Option<i32> {
         let controller = self.controller.state();
         let needed = TimeMs::from(self.contact_needed_from(self.config.heartbeat_interval()));
-        (0..self.brokers.len() as u16).map(BrokerId).any(|id| {
+        let silent = (0..self.brokers.len() as u16).map(BrokerId).find(|&id| {
             controller.session_owner(id).is_some() && controller.last_contact_ms(id) < Some(needed)
-        })
+        });
+        silent.map(|id| self.spec.brokers[id].id)
     }
 
     /// Whether a follower is still in an ISR, although its leader does not hear from it.
