@@ -112,8 +112,8 @@ impl Measurements {
             set("records_read_again", reads.again.into());
         }
         // Recordings have the time until each callback, because real clients do not see commits.
-        let waits = findings.overview.iter().map(|it| it.1.wait_max.as_millis());
-        set("produce_wait_ms_max", waits.max().unwrap_or(0).into());
+        let wait_ms = findings.latency.max_ns / 1_000_000;
+        set("produce_wait_ms_max", wait_ms.into());
         set("retried_errors", list(&self.errors, ", ").into());
         set("exited_nodes", list(&self.exited, ",").into());
         self.close_open_gaps(&findings.outages.observed, SimTime::ZERO + spec.duration);
