@@ -53,6 +53,8 @@ struct Sockets {
     acks: Acks,
     is_idempotent: bool,
     is_merged: bool,
+    /// A shorter wait for a connection is not reported.
+    outage_threshold: engine::SimDuration,
     first_link: ConnectionId,
     /// By broker: the generation of the current connection.
     generations: Vec<Generation>,
@@ -133,6 +135,7 @@ impl Producer {
                 acks,
                 is_idempotent,
                 is_merged: settings.arrival_is_request,
+                outage_threshold: cluster.outage_threshold,
                 first_link,
                 generations: vec![Generation::default(); brokers],
                 callbacks: cluster.lag.task_of_producer(producer).map(|_| Vec::new()),
@@ -410,7 +413,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn awaited_connection(&mut self, partition: u32, since: SimTime) {
-        if self.now - since >= self.cx.environment.monitor.outage_threshold {
+        if self.now - since >= self.sockets.outage_threshold {
             self.end_wait(partition, WaitEnd::SlowConnect);
         }
     }
