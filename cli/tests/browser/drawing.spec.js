@@ -88,8 +88,9 @@ testBothBackends("a zombie leader", async (open) => {
   const zombie = {
     failed: { 1: "✗ cut off from controller, fenced" },
     leaders: { "orders-0": 2, "orders-3": 3 },
+    writes: "✗ No writes to 2 of 6 partitions",
   };
-  await expectIncident(page, 50, { ...zombie, writes: /^! Some writes wait up to 19/ });
+  await expectIncident(page, 50, zombie);
   await expect(link(page, "1 to controller")).toHaveText("✂");
   await expect(page.locator("button.link.cut")).toHaveCount(1);
   await expect(broker(page, 1).locator(".stale-leader")).toHaveCount(2);
@@ -97,7 +98,7 @@ testBothBackends("a zombie leader", async (open) => {
   await changeSetting(page, "[[producer]] acks", "1");
   await expectEvent(page, / lost/);
   const losses = /^✗ 5,1\d\d acknowledged records will be lost$/;
-  await expectIncident(page, 60, { ...zombie, writes: "! Producers can write", losses });
+  await expectIncident(page, 60, { ...zombie, losses });
   // Each partition gets 50 records a second, and broker 1 was replaced 21 s ago.
   await expect(broker(page, 1).locator(".note .diverged")).toHaveText([
     "1.1K diverged",
@@ -395,11 +396,11 @@ test("the clients' state is true for rare writes and for acks=1", async ({ serve
   await editScenario(page, { "300/s": "1/s", "partitions = 3": "partitions = 1" });
   await idle(page);
   await breakBroker(page, 1, "Cut off");
-  await expectEvent(page, "producers may still use the old one");
+  await expectEvent(page, "Broker 1 still acts as the leader");
   await expect(broker(page, 1).locator(".note")).toContainText("blocked");
   for (const seconds of [42, 42.5, 45.6]) {
     await seek(page, seconds);
-    await expect(writes).toContainText("Some writes wait");
+    await expect(writes).toContainText("Producers cannot write");
   }
 
   await button(page, "Undo").click();

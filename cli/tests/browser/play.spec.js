@@ -93,11 +93,13 @@ async function tour(page) {
   await test.step("the story explains why a follower leaves the ISR", async () => {
     await page.locator("#scenario").selectOption(SCENARIO);
     await expectEvent(page, "KAFKA-4485");
-    await expect(page.locator("#now")).toHaveText("20.000 s");
-    await expect(events.locator("li").first()).toContainText("Broker 2 leaves the ISR");
-    await expect(events.locator("li").first()).toContainText("KAFKA-4485 changed this rule");
-    for (let step = 0; step < 5; step++) await button(page, "Next").click();
-    await expect(page.locator("#story-text")).toContainText("Broker 2 joins the ISR");
+    // The stalling follower causes an outage before the first removal.
+    await expect(page.locator("#now")).toHaveText("5.005 s");
+    const removal = events.locator("li", { hasText: "Broker 2 leaves the ISR" }).first();
+    await expect(removal).toContainText("20.000 s");
+    await expect(removal).toContainText("KAFKA-4485 changed this rule");
+    while (!(await page.locator("#story-text").textContent()).includes("Broker 2 joins the ISR"))
+      await button(page, "Next").click();
     await expect(page.locator("#now")).toContainText("20.030 s");
   });
 }

@@ -1,4 +1,5 @@
 // Browser tests of the HTML report and the playground. Build isrlab first, then run `npm ci && npm test`.
+// The checks of figures need the font Helvetica, Arial or Liberation Sans.
 //
 // ISRLAB              The program. Default: target/debug/isrlab.
 // ISRLAB_CHROMIUM     The browser. Default: the first of CHROMIUM_NAMES on PATH.

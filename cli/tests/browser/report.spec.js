@@ -62,7 +62,7 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
     await expectLayout(page, view);
     await expectCharts(page, 2);
     await expect(page.locator(".headline").first()).toContainText(
-      /[Rr]eplicas left the ISR and came back/,
+      /stays-in-isr is violated as expected/,
     );
   }
 });
