@@ -2,6 +2,7 @@
 
 use isrlab_sim::cluster::{CutShort, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::Recovery;
 
 use crate::{Cell, Check, CheckKind, Status};
 
@@ -48,7 +49,9 @@ fn follows_from(
     (partition, at): (usize, SimTime),
     summary: &RunSummary,
 ) -> bool {
-    reason.partition().is_none_or(|it| it == partition)
+    // Without a partition in common, a fault that is still active is the likelier cause.
+    let is_quiet = summary.history.recovery != Recovery::FaultActive;
+    reason.partition().map_or(is_quiet, |it| it == partition)
         && reason.at().is_none_or(|it| at <= it)
         && summary.last_fault <= Some(at)
 }
@@ -68,6 +71,10 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),
         CutShort::NoLeader(it) => format!("{} ended without a leader", name(it)),
+        CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),
         CutShort::Backlog(reader) => format!("{reader} did not catch up"),
+        CutShort::SilentBroker(id) => {
+            format!("broker {id} neither reached the controller nor timed out")
+        }
     }
 }

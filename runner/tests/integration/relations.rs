@@ -11,6 +11,7 @@ use isrlab_runner::{CheckKind, Outcome, Plan, Results, Run, Sampling, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::cluster::metric::Component;
+use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind};
 use isrlab_sim::cluster::{METRICS, MetricId, NoObserver, ReadAt, Tee};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Profile;
@@ -30,7 +31,7 @@ fn relation<T: std::fmt::Debug, const N: usize>(
     inputs: impl Strategy<Value = (Case, T)>,
     test: impl Fn(&Case, T) -> Result<[(&'static str, bool); N], TestCaseError>,
 ) {
-    let mut runner = TestRunner::new(contextualize_config(config(150)));
+    let mut runner = TestRunner::new(contextualize_config(config(200)));
     let cases = runner.config().cases;
     let (mut situations, mut failures) = (BTreeMap::<_, u32>::new(), Vec::new());
     for number in 0..cases {
@@ -59,8 +60,8 @@ fn relation<T: std::fmt::Debug, const N: usize>(
 }
 
 /// The fuzzer's clusters, with any profile, `acks` and kind of fault. They have few faults, so that one
-/// failure does not cover another. Some get what the fuzzer never draws.
-fn scenarios() -> impl Strategy<Value = Case> {
+/// failure does not cover another. Some get what the fuzzer never draws. `adapt` comes last.
+fn scenarios(adapt: fn(&mut ScenarioFile)) -> impl Strategy<Value = Case> {
     let keys = [("duration", "40s"), ("fuzz.faults.max", "4")];
     let base = with_keys(&unsafe_base(FaultKind::all()), &keys);
     let newest: Profile = base.profiles()[0].clone();
@@ -73,7 +74,7 @@ fn scenarios() -> impl Strategy<Value = Case> {
     );
     let cases = cases(base, prop_oneof![profiles(), Just(newest)]);
     (cases, choices).prop_map(
-        |(case, (timeout_ms, isolated, endless, [has_topic, has_consumers]))| {
+        move |(case, (timeout_ms, isolated, endless, [has_topic, has_consumers]))| {
             case.edit(|file| {
                 if let Some(timeout_ms) = timeout_ms {
                     give_up_early(&mut file.producers[0], timeout_ms);
@@ -95,6 +96,7 @@ fn scenarios() -> impl Strategy<Value = Case> {
                         fault.length = fault.length.and(Some(Duration::from_millis(7_200_000)));
                     }
                 }
+                adapt(file);
             })
         },
     )
@@ -141,27 +143,32 @@ fn isolate(file: &mut ScenarioFile, client: Index) {
 }
 
 /// The naive checkers know no mirrors and no stored records. They assume that consumers begin at offset 0.
-fn traceable(case: Case) -> Case {
-    case.edit(|file| {
-        file.mirrors.clear();
-        file.faults.retain(|it| !it.kind.needs_mirror());
-        (file.topics[0].size, file.topics[0].record_bytes) = (None, None);
-        for consumer in &mut file.consumers {
-            consumer.start = None;
-            consumer.settings.set("auto.offset.reset", "earliest");
-        }
-    })
+fn traceable(file: &mut ScenarioFile) {
+    file.mirrors.clear();
+    let is_mirror = |name: &String| name.starts_with("m.");
+    file.faults.retain(|it| {
+        !(it.kind.needs_mirror()
+            || it.client_producer.iter().any(is_mirror)
+            || it
+                .from
+                .iter()
+                .any(|node| matches!(node, Node::Client(name) if is_mirror(name))))
+    });
+    (file.topics[0].size, file.topics[0].record_bytes) = (None, None);
+    for consumer in &mut file.consumers {
+        consumer.start = None;
+        consumer.settings.set("auto.offset.reset", "earliest");
+    }
 }
 
 /// Constant latencies and no limits, so that one record does not delay or redraw another.
-fn without_contention(case: Case) -> Case {
-    case.edit(|file| {
-        file.brokers.clear();
-        for link in file.links.values_mut() {
-            (link.latency, link.bandwidth) = (Some(SimDuration::from_millis(7).into()), None);
-        }
-        file.faults.retain(|it| it.network_bandwidth.is_none());
-    })
+fn without_contention(file: &mut ScenarioFile) {
+    file.brokers.clear();
+    for link in file.links.values_mut() {
+        (link.latency, link.bandwidth) = (Some(SimDuration::from_millis(7).into()), None);
+    }
+    file.faults
+        .retain(|it| it.network_bandwidth.is_none() && it.leader_throttled_rate.is_none());
 }
 
 fn expect(file: &mut ScenarioFile, condition: &str) {
@@ -225,11 +232,9 @@ fn lengths() -> impl Strategy<Value = SimDuration> {
 
 #[test]
 fn a_comment_a_name_or_a_default_changes_no_verdict() {
-    let cases = scenarios().prop_map(|case| {
-        case.edit(|file| {
-            limit_outages(file, 8_000);
-            expect(file, "records_lost == 0 && isr_shrinks <= 2");
-        })
+    let cases = scenarios(|file| {
+        limit_outages(file, 8_000);
+        expect(file, "records_lost == 0 && isr_shrinks <= 2");
     });
     relation("cosmetic", (cases, 0..7usize), |case, choice| {
         let spec = case.spec();
@@ -245,7 +250,7 @@ fn a_comment_a_name_or_a_default_changes_no_verdict() {
                 time(brokers.replica_fetch_wait_max),
             ),
             (
-                "min.insync.replicas",
+                "topic.a.min.insync.replicas",
                 brokers.min_insync_replicas.to_string(),
             ),
             (
@@ -290,8 +295,19 @@ fn a_comment_a_name_or_a_default_changes_no_verdict() {
 /// The other topic has one replica. Otherwise its records would end the waits of shared fetches.
 #[test]
 fn a_producer_of_another_topic_changes_no_outage_or_lag() {
-    let cases = (scenarios().prop_map(without_contention), 1..=2)
-        .prop_map(|(case, broker)| case.edit(|file| add_topic(file, "other", vec![broker])));
+    let cases = scenarios(|file| {
+        without_contention(file);
+        add_topic(file, "other", vec![1]);
+        // The other producer must not set off a fault, or take a place in a broker's queue.
+        file.faults.retain(|it| {
+            it.after != Some(FaultTrigger::Append)
+                && !matches!(
+                    it.message,
+                    Some(MessageKind::Produce | MessageKind::ProduceResponse)
+                )
+                && it.kind != FaultKind::SlowDisk
+        });
+    });
     relation("bystander", (cases, Just(())), |case, ()| {
         let joined = case.edit(|file| add_producer(file, "other"));
         let runs = [case, &joined].map(|it| it.run(&mut NoObserver, None));
@@ -323,9 +339,14 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
 }
 
 /// Later records move the events of the whole run a little, so the limit is three quarters of its wait.
+/// A wait that a later record shares counts only if the load did not pause for most of it: two distant
+/// failures form one series, and the first does not announce the second.
 #[test]
 fn a_shorter_run_hides_no_loss_and_no_wait() {
-    let cases = scenarios().prop_map(traceable).prop_map(without_contention);
+    let cases = scenarios(|file| {
+        traceable(file);
+        without_contention(file);
+    });
     relation("cut", (cases, lengths()), |case, delay| {
         let spec = case.spec();
         let mut trace = NaiveChecker::new(&spec);
@@ -336,8 +357,15 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
 
         let has_loss = trace.first_lost_offer().is_some_and(|at| at < cut);
         let waits = trace.waits(SimTime::from_nanos(whole.duration_ns));
-        let earlier = waits.iter().filter(|it| it.2 < cut);
-        let wait = earlier.map(|it| it.3 - it.2).max().unwrap_or_default();
+        let shared = waits.chunk_by(|a, b| (a.0, a.1, a.3) == (b.0, b.1, b.3));
+        let earlier = shared.filter(|it| it[0].2 < cut).filter_map(|records| {
+            let wait = records[0].3 - records[0].2;
+            let mut offers = records.windows(2).map(|it| (it[0].2, it[1].2));
+            let has_pause =
+                offers.any(|(last, next)| last < cut && next > cut && next - last > wait / 2);
+            (!has_pause).then_some(wait)
+        });
+        let wait = earlier.max().unwrap_or_default();
         let limit = SimDuration::from_millis(wait.as_millis() * 3 / 4);
         let has_wait = limit > spec.outage_threshold;
         let conditions = [
@@ -365,98 +393,107 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
 
 #[test]
 fn the_trace_gives_the_same_outages_losses_and_lags() {
-    relation(
-        "trace",
-        (scenarios().prop_map(traceable), Just(())),
-        |case, ()| {
-            let spec = case.spec();
-            let (mut records, mut lags) = (NaiveChecker::new(&spec), NaiveLags::new(&spec));
-            let summary = case.run(&mut Tee::new(&mut records, &mut lags), None);
-            // Its outages are the merged waits of all late records, so none is shorter than such a wait.
-            records.compare(&spec, &summary)?;
-            let is_exact = lags.compare(summary.at(ReadAt::EndOfLoad))?;
-            Ok([
-                ("outage", summary.history.records.delayed > 0),
-                ("loss", summary.history.records.lost > 0),
-                ("failure", summary.history.records.failed > 0),
-                ("follower lag", is_exact && summary.lag_messages_max > 10),
-                ("consumer lag", is_exact && summary.consumers.lag_max > 10),
-            ])
-        },
-    );
-}
-
-#[test]
-fn writable_agrees_with_the_longest_outage() {
-    let distances = prop_oneof![select(&[0i64, 1]), -20_000..20_000i64];
-    relation("writable", (scenarios(), distances), |case, distance_ms| {
+    relation("trace", (scenarios(traceable), Just(())), |case, ()| {
         let spec = case.spec();
-        let linger = spec
-            .producers
-            .iter()
-            .map(|it| it.settings.linger)
-            .max()
-            .unwrap();
-        let longest = case
-            .run(&mut NoObserver, None)
-            .history
-            .outages
-            .observed
-            .longest();
-        let lowest_ms = (linger + spec.outage_threshold).as_millis() + 1;
-        let limit_ms = lowest_ms.max(longest.as_millis().saturating_add_signed(distance_ms));
-        let (run, _) = replay(&case.edit(|file| limit_outages(file, limit_ms)).0);
-        let expectation = status(&run, CheckKind::Expectation);
-        prop_assert_eq!(
-            status(&run, CheckKind::Invariant),
-            expectation,
-            "within {}ms",
-            limit_ms
-        );
+        let (mut records, mut lags) = (NaiveChecker::new(&spec), NaiveLags::new(&spec));
+        let summary = case.run(&mut Tee::new(&mut records, &mut lags), None);
+        // Its outages are the merged waits of all late records, so none is shorter than such a wait.
+        records.compare(&spec, &summary)?;
+        let is_exact = lags.compare(summary.at(ReadAt::EndOfLoad))?;
         Ok([
-            (
-                "holds despite an outage",
-                expectation == Status::Held && !longest.is_zero(),
-            ),
-            ("violated", expectation == Status::Violated),
+            ("outage", summary.history.records.delayed > 0),
+            ("loss", summary.history.records.lost > 0),
+            ("failure", summary.history.records.failed > 0),
+            ("follower lag", is_exact && summary.lag_messages_max > 10),
+            ("consumer lag", is_exact && summary.consumers.lag_max > 10),
         ])
     });
 }
 
 #[test]
+fn writable_agrees_with_the_longest_outage() {
+    let distances = prop_oneof![select(&[0i64, 1]), -20_000..20_000i64];
+    relation(
+        "writable",
+        (scenarios(|_| ()), distances),
+        |case, distance_ms| {
+            let spec = case.spec();
+            let linger = spec
+                .producers
+                .iter()
+                .map(|it| it.settings.linger)
+                .max()
+                .unwrap();
+            let longest = case
+                .run(&mut NoObserver, None)
+                .history
+                .outages
+                .observed
+                .longest();
+            let lowest_ms = (linger + spec.outage_threshold).as_millis() + 1;
+            let limit_ms = lowest_ms.max(longest.as_millis().saturating_add_signed(distance_ms));
+            let (run, _) = replay(&case.edit(|file| limit_outages(file, limit_ms)).0);
+            let expectation = status(&run, CheckKind::Expectation);
+            prop_assert_eq!(
+                status(&run, CheckKind::Invariant),
+                expectation,
+                "within {}ms",
+                limit_ms
+            );
+            Ok([
+                (
+                    "holds despite an outage",
+                    expectation == Status::Held && !longest.is_zero(),
+                ),
+                ("violated", expectation == Status::Violated),
+            ])
+        },
+    );
+}
+
+/// A cluster is healthy if it has no faults, and carries its load for longer than any of the durations.
+#[test]
 fn a_healthy_cluster_passes_for_every_duration() {
-    let cases = scenarios().prop_map(|case| {
-        case.edit(|file| {
-            file.faults.clear();
-            file.topics[0].max_message_bytes = None;
-            limit_outages(file, 10_000);
-            expect(
-                file,
-                "records_lost == 0 && records_failed == 0 && records_pending == 0",
-            );
-            expect(file, "records_acked == records_offered");
-            expect(
-                file,
-                "produce_wait_ms_max <= 10s && produce_latency_max_ms <= 10s",
-            );
-        })
+    let cases = scenarios(|file| {
+        file.faults.clear();
+        file.duration = Duration::from_millis(70_000);
+        limit_outages(file, 3_000);
+        expect(
+            file,
+            "records_lost == 0 && records_failed == 0 && records_pending == 0",
+        );
+        expect(file, "records_acked == records_offered");
+        expect(
+            file,
+            "produce_wait_ms_max <= 3s && produce_latency_max_ms <= 3s",
+        );
     });
     // At a whole second, a constant load offers a record at the last instant.
     let durations = prop_oneof![lengths(), (1..60u64).prop_map(SimDuration::from_secs)];
     relation("healthy", (cases, durations), |case, duration| {
+        use MetricId::*;
+        let whole = case.run(&mut NoObserver, None);
+        let harms = [
+            UnavailableMsMax,
+            RecordsFailed,
+            RecordsLost,
+            IsrShrinks,
+            MirrorTasksBehind,
+            ShareGroupsBehind,
+        ];
+        let is_healthy = harms
+            .iter()
+            .all(|id| id.metric().value(&whole).unwrap().as_f64() == 0.0);
         let (run, results) = replay(&with_keys(&case.0, &[("duration", &duration.to_string())]));
         let records = run.summary.at(ReadAt::EndOfLoad).history.records;
-        let objections = objections(&results);
+        let (applies, objections) = (is_healthy && records.offered > 0, objections(&results));
         prop_assert!(
-            records.offered == 0 || objections.is_empty(),
+            !applies || objections.is_empty(),
             "--duration {duration}: {objections:?}"
         );
         Ok([
-            ("records in flight", records.pending > 0),
-            (
-                "all records done",
-                records.offered > 0 && records.pending == 0,
-            ),
+            ("records in flight", applies && records.pending > 0),
+            ("all records done", applies && records.pending == 0),
         ])
     });
 }

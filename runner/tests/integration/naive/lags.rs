@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::history::{Evidence, RecordEvent};
 use isrlab_sim::protocol::{Offset, TermId};
 use proptest::prelude::*;
 
 #[derive(Default)]
 struct Partition {
     replicas: BTreeSet<i32>,
-    /// By broker: the term of each record.
-    logs: BTreeMap<i32, Vec<TermId>>,
+    /// By broker: the term of each record, as an index into [`NaiveLags::terms`].
+    logs: BTreeMap<i32, Vec<usize>>,
     high_watermarks: BTreeMap<i32, Offset>,
     /// The broker that began the highest epoch.
     leader: i32,
@@ -21,7 +22,7 @@ struct Partition {
     final_high_watermark: Option<Offset>,
     /// By consumer: the end of its latest read.
     positions: BTreeMap<u32, Offset>,
-    /// Some leader has deleted the records below this offset.
+    /// No leader has deleted a record at or above this offset.
     deleted: Offset,
     has_changed: bool,
 }
@@ -36,6 +37,9 @@ impl Partition {
         let log = |broker| self.logs.get(broker).map_or(&[][..], |it| it);
         let leader = log(&self.leader);
         let shared = self.replicas.iter().map(|broker| {
+            if leader.starts_with(log(broker)) {
+                return log(broker).len() as Offset;
+            }
             log(broker)
                 .iter()
                 .zip(leader)
@@ -53,6 +57,9 @@ impl Partition {
 
 pub(crate) struct NaiveLags {
     partitions: Vec<Partition>,
+    terms: Vec<TermId>,
+    faults: Vec<FaultKind>,
+    has_reassignment: bool,
     end_of_load: SimTime,
     follower_max: Offset,
     consumer_max: Offset,
@@ -72,6 +79,9 @@ impl NaiveLags {
         }
         NaiveLags {
             partitions,
+            terms: Vec::new(),
+            faults: spec.faults.iter().map(|it| it.kind).collect(),
+            has_reassignment: false,
             end_of_load: spec.end_of_load(),
             follower_max: 0,
             consumer_max: 0,
@@ -79,7 +89,7 @@ impl NaiveLags {
     }
 
     /// Returns whether the lags had to be equal. The events show neither each replica's log start offset,
-    /// nor when a consumer moves back. Then they give only lower bounds.
+    /// nor when a replica is added or a consumer moves back. Then they give only lower bounds.
     pub(crate) fn compare(mut self, found: &RunSummary) -> Result<bool, TestCaseError> {
         self.measure();
         let is_whole = self.partitions.iter().all(|it| it.deleted == 0);
@@ -89,7 +99,7 @@ impl NaiveLags {
                 "follower",
                 found.lag_messages_max,
                 self.follower_max,
-                is_whole,
+                is_whole && !self.has_reassignment,
             ),
             (
                 "consumer",
@@ -103,7 +113,7 @@ impl NaiveLags {
                 "the {who} lag is {lag}, but {naive} in the trace"
             );
         }
-        Ok(only_advances)
+        Ok(only_advances && !self.has_reassignment)
     }
 
     fn measure(&mut self) {
@@ -119,16 +129,21 @@ impl NaiveLags {
         &mut self.partitions[index]
     }
 
-    fn log(&mut self, partition: usize, broker: i32) -> &mut Vec<TermId> {
+    fn log(&mut self, partition: usize, broker: i32) -> &mut Vec<usize> {
         self.partition(partition).logs.entry(broker).or_default()
     }
 
     fn on_record(&mut self, event: RecordEvent) {
         match event {
             RecordEvent::Appended { replica, span, .. }
-            | RecordEvent::Replicated { replica, span } => self
-                .log(replica.partition as usize, replica.broker)
-                .resize(span.end as usize, span.term),
+            | RecordEvent::Replicated { replica, span } => {
+                if !self.terms.contains(&span.term) {
+                    self.terms.push(span.term);
+                }
+                let term = self.terms.iter().position(|&it| it == span.term).unwrap();
+                self.log(replica.partition as usize, replica.broker)
+                    .resize(span.end as usize, term);
+            }
             RecordEvent::HighWatermark {
                 replica, offset, ..
             } => {
@@ -170,6 +185,17 @@ impl NaiveLags {
                 replicas.extend(added.iter());
                 replicas.retain(|it| !removed.contains(it));
             }
+            &Change::FaultStarted { fault, .. }
+                if self.faults[fault] == FaultKind::DeleteRecords =>
+            {
+                for it in &mut self.partitions {
+                    it.deleted = it
+                        .high_watermarks
+                        .values()
+                        .copied()
+                        .fold(it.deleted, Ord::max);
+                }
+            }
             Change::Role(role) => {
                 let it = self.partition(role.partition);
                 if role.leads && role.leader_epoch >= it.epoch {
@@ -198,6 +224,9 @@ impl Observer for NaiveLags {
             _ if at > self.end_of_load => {}
             Event::Scheduled { .. } => self.measure(),
             Event::Record(event) => self.on_record(*event),
+            Event::Evidence(Evidence::StatusChanged { status, .. }) => {
+                self.has_reassignment |= status.reassignment_backlog.is_some()
+            }
             Event::Change(change) => self.on_change(change),
             _ => {}
         }

@@ -165,6 +165,7 @@ impl NaiveChecker {
             found
                 .overview
                 .iter()
+                .chain(found.overview.settling())
                 .map(|(_, interval)| of(interval))
                 .sum::<u64>()
         };
@@ -275,6 +276,8 @@ impl NaiveChecker {
                         (Some(&at), ..) if self.failed.contains(&id) => (from, at, true),
                         (_, Some(&at), _) => (from, at, true),
                         (Some(&one), _, Some(&other)) => (from, one.max(other), false),
+                        // A record with acks=0 never reached a broker.
+                        (Some(_), ..) if !self.copies.contains_key(&id) => (from, end, true),
                         _ => (from, end, false),
                     },
                 );

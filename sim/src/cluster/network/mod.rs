@@ -58,6 +58,8 @@ pub(super) struct Link {
     script: Option<VecDeque<SimTime>>,
     /// Client and server, as faults name them.
     pub ends: Box<[Node; 2]>,
+    /// The name of the client in random streams.
+    actor: Box<str>,
 }
 
 #[derive(Clone, Debug)]
@@ -314,6 +316,7 @@ impl Network {
             is_reset: false,
             script: None,
             ends,
+            actor: actor.into(),
         })
     }
 
@@ -377,11 +380,7 @@ impl Network {
                     self.late_faults
                         .insert((fault.spec.name.clone(), fault.end));
                 }
-                self.links[connection].apply_fault(
-                    fault,
-                    |direction_index| format!("lost messages {direction_index} of fetcher {index}"),
-                    &self.streams,
-                );
+                self.links[connection].apply_fault(fault, &self.streams);
             }
         }
         let link = &mut self.links[connection];
@@ -519,7 +518,7 @@ impl Network {
 
     /// Applies a fault until `end`. Returns whether it affects any link.
     pub(crate) fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
-        let mut links: Vec<_> = self
+        let links: Vec<_> = self
             .links
             .iter_mut()
             .filter(|link| affects(spec, &link.ends) != [false; 2])
@@ -529,13 +528,8 @@ impl Network {
             end,
             had_links: !links.is_empty(),
         });
-        links.sort_by_key(|link| !matches!(link.peer, Peer::Fetcher(..)));
-        for (index, link) in links.iter_mut().enumerate() {
-            link.apply_fault(
-                fault,
-                |direction_index| format!("lost messages {}", 2 * index + direction_index + 1),
-                &self.streams,
-            );
+        for link in links {
+            link.apply_fault(fault, &self.streams);
         }
         fault.had_links
     }
@@ -602,13 +596,8 @@ impl Link {
         requests.stalled_until.max(responses.stalled_until)
     }
 
-    /// Applies a fault to this link. `purpose` names the random stream of each direction.
-    fn apply_fault(
-        &mut self,
-        fault: &ActiveFault,
-        purpose: impl Fn(usize) -> String,
-        streams: &Streams,
-    ) {
+    /// Applies a fault to this link. Its random draws do not depend on other links.
+    fn apply_fault(&mut self, fault: &ActiveFault, streams: &Streams) {
         let affected = affects(&fault.spec, &self.ends);
         for (direction_index, direction) in self
             .directions
@@ -619,7 +608,10 @@ impl Link {
             match fault.spec.kind {
                 FaultKind::LinkDelay => direction.add_delay(fault.spec.extra, fault.end),
                 FaultKind::LinkLoss => {
-                    let stream = streams.stream(&fault.spec.name, &purpose(direction_index));
+                    let (client, server) = (&self.actor, &self.ends[1]);
+                    let purpose =
+                        format!("lost messages {direction_index} of {client} at {server}");
+                    let stream = streams.stream(&fault.spec.name, &purpose);
                     direction.losses.push(Loss {
                         fault: fault.spec.name.clone(),
                         one_in: fault.spec.one_in,

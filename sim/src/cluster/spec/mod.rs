@@ -124,7 +124,8 @@ impl ClusterSpec {
     }
 
     /// Returns the longest time for which a run settles: the [quiet time](Self::quiet_time), plus
-    /// the time after which every producer has given up a record. It is at most an hour.
+    /// the time after which every producer has given up a record, and every share group has
+    /// used up its deliveries. It is at most an hour.
     pub fn settling_limit(&self) -> SimDuration {
         let patience = self.producers.iter().map(|producer| {
             let settings = &producer.settings;
@@ -135,7 +136,11 @@ impl ClusterSpec {
             ];
             waits.into_iter().filter(is_finite).sum::<SimDuration>()
         });
-        let limit = self.quiet_time() + patience.max().unwrap_or_default();
+        let locks = self.lag.share_groups.iter().map(|group| {
+            let lock_ms = group.settings.record_lock_duration_ms.as_millis() as u64;
+            SimDuration::from_millis(lock_ms) * u64::from(group.settings.delivery_count_limit)
+        });
+        let limit = self.quiet_time() + patience.chain(locks).max().unwrap_or_default();
         limit.min(SimDuration::from_secs(3_600))
     }
 

@@ -20,6 +20,10 @@ pub enum CutShort {
     NoLeader(usize),
     /// This reader, such as `consumer c`, never caught up.
     Backlog(String),
+    /// The controller did not hear from the broker with this `broker.id`, and did not end its session.
+    SilentBroker(i32),
+    /// The broker with this `broker.id` was still shutting down.
+    Shutdown(i32),
 }
 
 impl CutShort {
@@ -31,7 +35,10 @@ impl CutShort {
             | CutShort::Reassignment(partition)
             | CutShort::Outage(partition)
             | CutShort::NoLeader(partition) => Some(partition),
-            CutShort::Operation(_) | CutShort::Backlog(_) => None,
+            CutShort::Operation(_)
+            | CutShort::Backlog(_)
+            | CutShort::SilentBroker(_)
+            | CutShort::Shutdown(_) => None,
         }
     }
 

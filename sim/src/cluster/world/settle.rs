@@ -95,6 +95,7 @@ impl Cluster {
             .chain(self.unsettled_partitions())
             .chain(self.reader_behind().map(CutShort::Backlog))
             .chain(self.silent_broker().map(CutShort::SilentBroker))
+            .chain(self.stopping_broker().map(CutShort::Shutdown))
             .collect();
         Settled {
             end,
@@ -107,6 +108,7 @@ impl Cluster {
     fn is_settled(&self, now: SimTime) -> bool {
         !self.operators.values().any(|it| it.has_next_poll)
             && self.silent_broker().is_none()
+            && self.stopping_broker().is_none()
             && self.reader_behind().is_none()
             && self.unsettled_partitions().next().is_none()
             && !self.has_silent_member(now)
@@ -156,6 +158,13 @@ impl Cluster {
             controller.session_owner(id).is_some() && controller.last_contact_ms(id) < Some(needed)
         });
         silent.map(|id| self.spec.brokers[id].id)
+    }
+
+    /// Returns the `broker.id` of a broker that is shutting down. It can still lead partitions.
+    fn stopping_broker(&self) -> Option<i32> {
+        let mut brokers = self.brokers.iter();
+        let index = brokers.position(|it| it.is_running() && it.is_stopping())?;
+        Some(self.spec.brokers[index].id)
     }
 
     /// Whether a follower is still in an ISR, although its leader does not hear from it.
