@@ -4,6 +4,7 @@ use crate::common::*;
 
 /// Broker 3 leaves the ISR at the check at 25 s, and returns soon after 40 s.
 const STALL: &str = r#"title = "a follower stalls"
+timer.phases = "fixed"
 duration = "45s"
 brokers = 3
 compare = "kafka-4.4"

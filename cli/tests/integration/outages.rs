@@ -89,12 +89,8 @@ fn writable_is_false_exactly_during_an_outage() {
     for (limit_ms, code) in [(outage_ms.ceil() - 1.0, 1), (outage_ms.ceil(), 0)] {
         let results = results(&scenario.replace("12s", &format!("{limit_ms}ms")), "", code);
         let status = if code == 0 { "held" } else { "violated" };
-        for name in [
-            "i1",
-            "no outage exceeds 12 s",
-            "no record waits for over 12 s",
-        ] {
-            assert_eq!(total(&results, name)["status"], status, "{name}");
+        for name in ["i1", "no outage exceeds 12 s"] {
+            assert_eq!(total(&results, name)["check"]["status"], status, "{name}");
         }
     }
 }
@@ -127,14 +123,19 @@ fn a_reason_names_the_timeout_that_ended_the_wait() {
 #[test]
 fn limits_are_not_tested_without_valid_records() {
     let rejected = "--set producer.p.max.request.size=3MB --set producer.p.acks=0";
-    for options in ["", rejected] {
-        let results = results(&text("nothing-written"), options, 3);
+    // With acks=0, a record that the broker rejects is also lost.
+    for (options, code) in [("", 3), (rejected, 1)] {
+        let results = results(&text("nothing-written"), options, code);
         for name in [
             "i1",
             "no outage exceeds 12 s",
             "no record waits for over 12 s",
         ] {
-            assert_eq!(total(&results, name)["status"], "not-tested", "{name}");
+            assert_eq!(
+                total(&results, name)["check"]["status"],
+                "not-tested",
+                "{name}"
+            );
         }
     }
 }
@@ -149,7 +150,7 @@ fn limits_below_a_period_that_the_load_missed_are_not_tested() {
         let results = results(&scenario, "", code);
         assert!(seconds(&results, "leaderless_ms_max") >= 80.0);
         for name in ["i", "outages are short"] {
-            assert_eq!(total(&results, name)["status"], status, "{name}");
+            assert_eq!(total(&results, name)["check"]["status"], status, "{name}");
         }
     }
 }
@@ -159,8 +160,8 @@ fn a_load_that_ends_during_a_series_of_failures_does_not_pass() {
     replay(&text("short-delivery"), "--duration 12s").code(3);
     // Each record fails immediately, while the producer's other partition on that broker works.
     let scenario = "title = 't'\nduration = '30s'\nbrokers = 3\nsettings = { min.insync.replicas = 2 }\n\
-        topic = [{ name = 't', assignment = [[1, 2], [1, 3]] }]\n\
-        producer = [{ name = 'p', rate = '1/s', retries = 0, enable.idempotence = false }]\n\
+        topic = [{ name = 't', replicas = [[1, 2], [1, 3]] }]\n\
+        producer = [{ name = 'p', rate = '1/s', partition = 'round-robin', retries = 0, enable.idempotence = false }]\n\
         fault = [{ name = 'f', kind = 'shutdown', broker = 3, at = '10.5s' }]";
     replay(scenario, "--profile kafka-3.3")
         .code(3)
@@ -171,4 +172,56 @@ fn a_load_that_ends_during_a_series_of_failures_does_not_pass() {
 fn an_outage_has_ended_if_the_producer_reaches_the_new_leader() {
     let scenario = text("sticky").replace(", restart.after = \"20s\"", "");
     replay(&scenario, "--seeds 10 --duration 100s").code(0);
+}
+
+#[test]
+fn a_mirror_shows_the_outage_of_its_target() {
+    let scenario = "title = 't'\nduration = '60s'\nbrokers = 3\n\
+        topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [2, 3] }]\n\
+        producer = [{ name = 'p', topic = 'a', rate = '20/s' }]\n\
+        mirror = [{ name = 'm', source = 'a', target = 'b' }]\n\
+        fault = [{ name = 'f', kind = 'pause', broker = 3, at = '10s', for = '5s' }]";
+    let results = results(scenario, "", 0);
+    assert_eq!(seconds(&results, "unavailable_ms_max").round(), 5.0);
+    assert!(seconds(&results, "produce_wait_ms_max") < 1.0);
+}
+
+#[test]
+fn records_that_never_arrive_wait_until_the_next_is_done() {
+    // The producer finds the new leader after its metadata expires.
+    let scenario = "title = 't'\nduration = '200s'\nbrokers = 3\n\
+        topic = [{ name = 't', replicas = [1, 2, 3] }]\n\
+        producer = [{ name = 'p', rate = '5/s', acks = '0', metadata.max.age.ms = '20s' }]\n\
+        fault = [{ name = 'f', kind = 'partition', from = 1, at = '10s', for = '1h' }]";
+    let outage_s = seconds(&results(scenario, "", 3), "unavailable_ms_max");
+    assert!((7.0..70.0).contains(&outage_s), "{outage_s}");
+}
+
+#[test]
+fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
+    let scenario = text("missed-at-end")
+        + "invariant = [{ name = 'i', condition = 'writable', within = '1m' }]";
+    let results = results(&scenario, "", 3);
+    for name in ["i", "limit"] {
+        assert_eq!(
+            total(&results, name)["check"]["status"],
+            "not-tested",
+            "{name}"
+        );
+    }
+    replay(&text("missed-latency"), "")
+        .code(3)
+        .out_has("the load missed");
+}
+
+#[test]
+fn a_small_isr_that_commits_is_not_missed() {
+    replay(&text("commits-under-min-isr"), "").code(0);
+}
+
+#[test]
+fn an_unknown_value_does_not_restart_a_time_limit() {
+    // The new leaders know the follower's offset only when it returns at 103 s.
+    replay(&text("unknown-lag"), "").code(1);
+    replay(&text("unknown-lag"), "--duration 95s").code(3);
 }

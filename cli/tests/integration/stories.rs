@@ -208,6 +208,7 @@ fn incidents_have_their_own_reasons_and_the_return_of_their_brokers() {
     let lab = Lab::new();
     let scenario = r#"
 title = "An unclean election, and then a pause of a broker without log-0"
+timer.phases = "fixed"
 duration = "100s"
 brokers = 3
 compare = "kafka-4.4"

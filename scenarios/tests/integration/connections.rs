@@ -44,6 +44,8 @@ fn the_setup_timeout_of_a_client_doubles_up_to_its_maximum() {
             "acks =",
             &format!("{keys}, request.timeout.ms = '2s', acks ="),
         );
+        // A periodic refresh of the metadata would end the wait earlier.
+        let text = format!("timer.phases = 'fixed'\n{text}");
         let wait = seconds(&run_text("4.4", &text).summary, "produce_wait_ms_max");
         assert_eq!(wait, f64::from(expected), "{keys}");
     }

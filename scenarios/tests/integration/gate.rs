@@ -75,10 +75,8 @@ fn a_partition_that_is_never_writable_is_never_healthy() {
         &load("gate", ""),
         "min.insync.replicas=4 compare=kafka-3.3",
     ));
-    assert_eq!(
-        summary.history.outages.observed.longest().as_nanos(),
-        summary.duration_ns
-    );
+    assert!(summary.history.outages.observed.longest().as_secs() >= 120);
+    assert_eq!(summary.history.open_outages, [0, 1, 2]);
     assert_eq!(summary.history.recovery_time, None);
     assert_eq!(summary.history.violations, []);
 }

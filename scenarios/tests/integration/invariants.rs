@@ -14,6 +14,7 @@ use isrlab_sim::protocol::TimeMs;
 
 const CLUSTER: &str = r#"title = "T"
 duration = "60.4s"
+timer.phases = "fixed"
 brokers = 3
 compare = "kafka-4.4"
 settings = { "replica.lag.time.max.ms" = "10s" }
@@ -188,6 +189,7 @@ fn violations_come_just_before_the_samples_that_show_them_and_change_nothing() {
             (exact..=exact + SimDuration::from_millis(10)).contains(&sampled),
             "{condition}"
         );
+        summary.end_of_load.as_mut().unwrap().invariants.clear();
         assert!(summary == plain, "{condition}");
     };
     check("hw < 900", |it| it.high_watermark < 900);

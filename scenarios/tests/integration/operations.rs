@@ -139,6 +139,8 @@ fn the_loss_of_a_zone_lasts_one_session_only_with_racks() {
     let without = with_racks
         .replace("racks = ['a', 'b', 'c']", "")
         .replace("'rack a'", "[1, 4, 7]");
+    // A sticky producer would reach the affected partitions late.
+    let without = without.replace("acks =", "partition = 'round-robin', acks =");
     assert!(outage_s(&without) >= 55);
 }
 
@@ -239,8 +241,9 @@ fn an_operation_with_steps_left_is_an_active_fault() {
         "kind = 'rolling-restart', at = '20s', wait = '100s'",
     ];
     let summary = run("4.4", &faults).summary;
+    // The second step ends while the run settles.
     let operation = &summary.operations[0];
-    assert_eq!((operation.steps_completed, operation.finished), (1, None));
+    assert_eq!((operation.steps_completed, operation.finished), (2, None));
     assert_eq!(summary.history.recovery, Recovery::FaultActive);
 }
 

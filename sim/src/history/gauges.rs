@@ -2,20 +2,19 @@
 
 use super::CheckerConfig;
 use super::outage::{Outage, Timelines};
+use super::waits::WaitTracker;
 use crate::engine::{SimDuration, SimTime};
 
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionGauges {
-    has_producers: bool,
     leaderless_since: Option<SimTime>,
-    impaired_since: Option<SimTime>,
+    under_min_isr_since: Option<SimTime>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
     threshold: SimDuration,
-    end_of_load: SimTime,
     /// See [`super::Findings::leaderless_max`].
     pub leaderless_max: SimDuration,
     /// See [`super::Outages::impaired`].
@@ -24,15 +23,11 @@ pub(super) struct Gauges {
 
 impl Gauges {
     pub(super) fn new(config: &CheckerConfig) -> Self {
-        let mut partitions = vec![PartitionGauges::default(); config.partitions.len()];
-        for partition in config.producers.iter().flat_map(|it| it.partitions.clone()) {
-            partitions[partition as usize].has_producers = true;
-        }
+        let partitions = vec![PartitionGauges::default(); config.partitions.len()];
         Gauges {
             impaired: Timelines::new(partitions.len()),
             partitions,
             threshold: config.outage_threshold,
-            end_of_load: SimTime::ZERO + config.duration,
             leaderless_max: SimDuration::ZERO,
         }
     }
@@ -43,6 +38,7 @@ impl Gauges {
         partition: usize,
         is_leaderless: bool,
         is_under_min_isr: bool,
+        waits: &WaitTracker,
     ) {
         // Returns the start of a period that ends now.
         let update = |since: &mut Option<SimTime>, holds: bool| {
@@ -50,26 +46,58 @@ impl Gauges {
             since.take_if(|_| !holds)
         };
         let state = &mut self.partitions[partition];
-        if let Some(from) = update(&mut state.leaderless_since, is_leaderless) {
-            self.leaderless_max = self.leaderless_max.max(now - from);
-        }
-        let until = now.min(self.end_of_load);
-        if let Some(from) = update(&mut state.impaired_since, is_leaderless || is_under_min_isr)
-            && state.has_producers
-            && until - from > self.threshold
+        let ended = PartitionGauges {
+            leaderless_since: update(&mut state.leaderless_since, is_leaderless),
+            under_min_isr_since: update(&mut state.under_min_isr_since, is_under_min_isr),
+        };
+        self.count(partition, ended, now, now, waits);
+    }
+
+    /// Counts periods up to `now`. As impaired periods, they last until `until`.
+    fn count(
+        &mut self,
+        partition: usize,
+        periods: PartitionGauges,
+        now: SimTime,
+        until: SimTime,
+        waits: &WaitTracker,
+    ) {
+        self.leaderless_max =
+            (self.leaderless_max).max(now - periods.leaderless_since.unwrap_or(now));
+        // A small ISR is no obstacle if every producer has written in spite of it.
+        let under_min_isr_since = (periods.under_min_isr_since).filter(|&from| {
+            waits
+                .last_done_in(partition)
+                .any(|at| at <= from + self.threshold)
+        });
+        for from in [periods.leaderless_since, under_min_isr_since]
+            .into_iter()
+            .flatten()
         {
-            let period = Outage {
-                from,
-                until,
-                ..Outage::default()
-            };
-            self.impaired.add(partition, period);
+            if until - from > self.threshold && waits.last_done_in(partition).next().is_some() {
+                self.impaired.add(
+                    partition,
+                    Outage {
+                        from,
+                        until,
+                        ..Outage::default()
+                    },
+                );
+            }
         }
     }
 
-    /// Ends all periods at `end`.
-    pub(super) fn finish(mut self, end: SimTime) -> Self {
-        (0..self.partitions.len()).for_each(|partition| self.set(end, partition, false, false));
+    /// Ends the run. A period that has not ended can have any length, unless an open outage already reports it.
+    pub(super) fn finish(
+        mut self,
+        end: SimTime,
+        has_open_outage: &[bool],
+        waits: &WaitTracker,
+    ) -> Self {
+        for (partition, &is_reported) in has_open_outage.iter().enumerate() {
+            let until = if is_reported { end } else { SimTime::MAX };
+            self.count(partition, self.partitions[partition], end, until, waits);
+        }
         self
     }
 }

@@ -137,7 +137,8 @@ pub struct Outages {
     /// The outages that records experienced.
     pub observed: Timelines,
     /// The periods above the threshold in which a partition with producers had no running leader, or was
-    /// under `min.insync.replicas`. The load may have missed them. They end with the load at the latest.
+    /// under `min.insync.replicas`. The load may have missed them. One that outlasts the run ends at
+    /// `SimTime::MAX`, unless the partition has an open outage.
     pub impaired: Timelines,
     /// The longest wait of an application's record, late or not.
     pub wait_max: SimDuration,

@@ -247,10 +247,12 @@ fn records_that_wait_at_a_constant_rate_take_no_memory() {
         let mut spec = busy("kafka-3.9", Acks::All);
         spec.faults = Vec::from_iter((1..=3).map(|broker| FaultSpec {
             name: format!("pause {broker}"),
-            ..pause(broker, 1_000, 60_000)
+            ..pause(broker, 1_000, 7_200_000)
         }));
         spec.producers[0].partitioner = partitioner;
         spec.producers[0].settings.buffer_memory = 50_000;
+        spec.producers[0].settings.max_block = ms(7_200_000);
+        spec.producers[0].settings.delivery_timeout = ms(7_200_000);
         // About 50,000 and 500,000 records wait at the end.
         let [few, many] = [1_000, 100].map(|micros| {
             spec.producers[0].arrivals = Arrivals::Constant {
@@ -261,5 +263,44 @@ fn records_that_wait_at_a_constant_rate_take_no_memory() {
             run_for(&spec, 52).0.bytes_max
         });
         assert!(many <= few + 10_000, "{many} bytes after {few}");
+    }
+}
+
+#[test]
+fn long_series_of_failed_or_uncommitted_records_take_bounded_memory() {
+    for acks in [Acks::All, Acks::Leader] {
+        let mut spec = busy("kafka-3.9", acks);
+        // Both followers are paused, so nothing is committed.
+        spec.replication.replica_lag_time_max = ms(300_000);
+        spec.replication.broker_session_timeout = ms(300_000);
+        spec.faults = Vec::from_iter((2..=3).map(|broker| FaultSpec {
+            name: format!("pause {broker}"),
+            ..pause(broker, 1_000, 60_000)
+        }));
+        spec.producers.truncate(1);
+        spec.producers[0].partitioner = Partitioner::Partition(0);
+        spec.producers[0].settings.buffer_memory = 50_000;
+        spec.producers[0].settings.max_block = ms(100);
+        let [few, many] = [52_000, 252_000].map(|duration_ms| {
+            for fault in &mut spec.faults {
+                fault.length = ms(duration_ms + 8_000);
+            }
+            spec.producers[0].arrivals = Arrivals::Constant {
+                first: at_ms(2_000),
+                interval: SimDuration::from_micros(400),
+                until: None,
+            };
+            spec.duration = ms(duration_ms);
+            let mut cluster = Simulation::new(&spec, 1).unwrap();
+            let usage = measure(|| {
+                let run = cluster.run(&RunOptions::default(), &mut Counts::default(), &mut |_| {
+                    true
+                });
+                assert!(run.unwrap().1.history.outages.wait_max >= ms(59_000));
+            });
+            usage.bytes_max
+        });
+        // The second run has 500,000 more records.
+        assert!(many <= few + 300_000, "{acks}: {many} bytes after {few}");
     }
 }

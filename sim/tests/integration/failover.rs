@@ -625,13 +625,10 @@ fn a_fault_can_target_the_current_leader() {
     let (recorder, summary) = simulate(&spec, 1);
     assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
     // It leads two partitions, and the leaders of four wait for it.
-    assert_eq!(
-        (
-            summary.history.outages.observed.total().as_nanos(),
-            summary.history.outages.observed.longest().as_nanos()
-        ),
-        (12_000_000_000, 2_000_000_000)
-    );
+    let outages = summary.history.outages.observed.iter();
+    let seconds = Vec::from_iter(outages.map(|(_, it)| it.length().as_secs()));
+    assert_eq!(seconds, [2; 6]);
+    assert_eq!(summary.history.leaderless_max, ms(2_000));
 }
 
 #[test]

@@ -185,12 +185,16 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     if unlabelled.len() <= UNLABELLED_MAX || plan.kind == CommandKind::Sweep {
         asked.extend(unlabelled);
     }
+    let is_harm = |name: &str| {
+        let mut all = checks.iter();
+        all.any(|it| it.check.kind == CheckKind::Harm && it.check.name == name)
+    };
+    // The time without a leader takes the place of the first shrink, which is usually the end of that time.
+    let replaced =
+        is_harm(MetricId::LeaderlessMsMax.metric().name).then_some(MetricId::IsrShrinkFirstMs);
     let shown = HEADLINES.iter().filter(|row| {
-        let is_harm = checks
-            .iter()
-            .any(|it| it.check.kind == CheckKind::Harm && it.check.name == row.name());
-        ALWAYS_SHOWN.contains(&row.metric)
-            || (is_harm
+        (ALWAYS_SHOWN.contains(&row.metric) && replaced != Some(row.metric))
+            || (is_harm(row.name())
                 && row
                     .harm
                     .as_ref()

@@ -44,6 +44,19 @@ pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     observed(outages.wait_max, outages.impaired.longest())
 }
 
+/// A record could have been slower by the impaired time in which none was waiting.
+pub(super) fn longest_latency(summary: &RunSummary) -> Option<Reading> {
+    let outages = &summary.history.outages;
+    let missed = outages.with_missed().total() - outages.observed.total();
+    match latency(summary, |it| it.max_ns)? {
+        Reading::Exact(MetricValue::Nanos(nanos)) if missed > outages.threshold => {
+            let value = SimDuration::from_nanos(nanos);
+            observed(value, outages.impaired.longest().min(value + missed))
+        }
+        other => Some(other),
+    }
+}
+
 /// At least one record would have been late in an impaired period.
 pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
     let late = summary.history.records.delayed as i64;

@@ -232,7 +232,7 @@ metrics! {
         |s| latency(s, |q| q.p999_ns),
         "99.9th percentile of produce latency, within 0.1 %.";
     ProduceLatencyMaxMs, "produce_latency_max_ms", None, Milliseconds, Max, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.max_ns),
+        longest_latency,
         "Longest produce latency.";
     RecordsRead, "records_read", None, Count, Mean, Settled, Consumers, Benefit, RAN,
         |s| count(s.history.reads.read),

@@ -398,30 +398,43 @@ impl Check {
                 reason = reason.max(Reason::Outage);
             }
         }
+        let within = self.invariant.within.as_ref().map(|it| {
+            SimDuration::from_millis(reading.bounds(it).0.clamp(0, i64::MAX.into()) as u64)
+        });
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
         for slot in slots.iter() {
             reading.slot = slot;
+            let earlier = previous.as_ref().and_then(|failing| failing[slot]);
             match self.truth(&reading, watch) {
                 Truth::NoPremise => {}
-                Truth::Unknown => self.result.was_unknown = true,
+                Truth::Unknown => {
+                    self.result.was_unknown = true;
+                    // Only a known value ends a `within` period.
+                    if let (Some((since, _)), Some(within)) = (earlier, within) {
+                        self.failing[partition.index()][slot] = earlier;
+                        if now < since + within {
+                            watch.due = watch.due.min(since + within);
+                        } else {
+                            self.result.untestable = Some(
+                                "its condition was false, and then unknown until its time limit",
+                            );
+                        }
+                    }
+                }
                 Truth::Holds => self.result.is_tested = true,
                 Truth::Fails => {
                     self.result.is_tested = true;
-                    let Some(within) = &self.invariant.within else {
+                    let Some(within) = within else {
                         return self.violate(&reading, reason.describe(reading.faults));
                     };
-                    let earlier = previous.as_ref().and_then(|failing| failing[slot]);
                     let (since, reason) = earlier.unwrap_or((now, reason));
-                    let within = SimDuration::from_millis(
-                        reading.bounds(within).0.clamp(0, i64::MAX.into()) as u64,
-                    );
                     if is_due && now >= since + within {
                         let reason = reason.describe(reading.faults);
                         let event = format!("the condition became false at {since}, {reason}");
                         return self.violate(&reading, event);
                     }
                     self.failing[partition.index()][slot] = Some((since, reason));
-                    watch.due = watch.due.min(since + within);
+                    watch.due = watch.due.min(now.max(since + within));
                 }
             }
         }
@@ -609,7 +622,9 @@ impl InvariantChecker {
                 (Role::WorstCase(index), None) if results[index].is_tested => {
                     results[index].untestable = Some("its premise never lasted for its time limit");
                 }
-                (Role::WithMissed(index), Some(_)) => {
+                (Role::WithMissed(index), violation)
+                    if violation.is_some() || open.clone().count() > 0 =>
+                {
                     results[index].untestable = Some(Outages::MISSED)
                 }
                 _ => {}

@@ -86,7 +86,7 @@ pub struct RunSummary {
     pub hw_stalled_ns: u64,
     /// The longest such stall, nanoseconds.
     pub hw_stall_max_ns: u64,
-    /// The largest lag of a follower's fetch on arrival at its leader (`MaxLag`), records.
+    /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
     /// Requests that producers created.
     pub requests: u64,
@@ -130,6 +130,7 @@ pub struct RunSummary {
     /// The replication throttles that held back a replica, in the order of the brokers.
     pub throttled: Vec<ThrottleUsage>,
     /// The first 100,000 ends of waits in producers, each with its partition and its time in nanoseconds.
+    /// Repetitions within a second are omitted.
     pub wait_ends: std::collections::BTreeSet<(usize, u64, WaitEnd)>,
     /// The sum over all topics.
     pub timestamps: TimestampStats,

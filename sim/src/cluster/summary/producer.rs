@@ -37,9 +37,11 @@ impl RunSummary {
             ProducerCount::Failed => self.requests_failed += 1,
             ProducerCount::TooLarge(setting) => *self.too_large.entry(setting).or_default() += 1,
             ProducerCount::WaitEnded(partition, end) => {
-                if self.wait_ends.len() < WAIT_ENDS_MAX {
-                    self.wait_ends
-                        .insert((partition as usize, now.as_nanos(), end));
+                let entry = |at_ns| (partition as usize, at_ns, end);
+                let since_ns = now.as_nanos().saturating_sub(1_000_000_000);
+                let mut recent = self.wait_ends.range(entry(since_ns)..entry(u64::MAX));
+                if !recent.any(|it| it.2 == end) && self.wait_ends.len() < WAIT_ENDS_MAX {
+                    self.wait_ends.insert(entry(now.as_nanos()));
                 }
             }
         }
