@@ -28,7 +28,7 @@ fn isr_changes_are_counted_up_to_the_end_of_the_load() {
 
 #[test]
 fn a_silent_broker_is_awaited_although_no_record_waits() {
-    run("replay two-dead.toml --duration 10001ms --set producer.p.rate=1/min").code(1);
+    run("replay two-dead.toml --duration 10001ms --set producer.p.rate=0.01/s").code(1);
 }
 
 #[test]
@@ -72,4 +72,29 @@ fn a_healthy_cluster_acknowledges_its_last_record() {
 #[test]
 fn a_search_does_not_fail_for_a_run_that_ends_in_an_allowed_outage() {
     run("fuzz allowed-outage.toml --strict --no-shrink --seeds 600 --allow cleared-elr").code(0);
+}
+
+#[test]
+fn a_broker_that_neither_returns_nor_times_out_cuts_a_run_short() {
+    run("replay zombie-without-controller.toml --strict")
+        .code(3)
+        .out_has("neither reached the controller nor timed out");
+}
+
+#[test]
+fn an_allowed_violation_excuses_only_what_follows_from_it() {
+    run("replay unrelated-allowed-invariant.toml --strict")
+        .code(3)
+        .out_has(CUT_SHORT);
+    run("replay cleared-elr --strict").code(0);
+}
+
+#[test]
+fn a_shutdown_that_has_begun_is_awaited() {
+    run("replay slow-shutdown.toml --strict").code(1);
+}
+
+#[test]
+fn the_locks_of_a_share_group_have_time_to_expire() {
+    run("replay forgotten-record.toml --strict").code(0);
 }

@@ -108,7 +108,9 @@ fn assert_steps(line: &[Point], rows: &[&Record], value: impl Fn(&Record) -> Opt
 #[test]
 fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
     let text = include_str!("../../../cli/tests/gate/zone-cut.toml");
-    let report = run(&plan_of(text, "zone-cut", &["kafka-4.1"], 1));
+    // Leader balancing must not make the new leader a follower again.
+    let text = format!("timer.phases = 'fixed'\n{text}");
+    let report = run(&plan_of(&text, "zone-cut", &["kafka-4.1"], 1));
     let [leader_cut, _follower_cut] = panels(&report, "timeline") else {
         panic!("the 24 partitions have two kinds of history")
     };
@@ -291,9 +293,13 @@ fn the_lanes_equal_the_events() {
             assert!(isr.iter().any(|it| (it.0..it.1).contains(&at)), "{at}");
         }
     }
-    let outages = select(&table, &[("event", "unavailable")]).into_iter();
-    let outages = outages.filter_map(|it| number(it, "from_ms").zip(number(it, "until_ms")));
-    assert_eq!(bars("", 4.0), outages.collect_vec());
+    let (outages, overview) = (bars("", 4.0), report.rows("overview.csv"));
+    assert!(!outages.is_empty());
+    for (row, next) in overview.iter().tuple_windows() {
+        let [from, until] = [row, next].map(|it| number(it, "time_ms").unwrap());
+        let is_drawn = outages.iter().any(|it| it.0 < until && from < it.1);
+        assert_eq!(is_drawn, row["unavailable_partitions"] == "1", "{row:?}");
+    }
 }
 
 #[test]

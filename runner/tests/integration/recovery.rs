@@ -22,7 +22,7 @@ fn assert_in_sync(case: &Case) -> (u64, RunSummary) {
     let (recording, summary) = case.record(1);
     assert_explained(&summary);
     let mut last = recording.samples;
-    last.retain(|sample| sample.at.as_nanos() == summary.duration_ns);
+    last.retain(|sample| sample.at.as_nanos() == case.file().duration.0.as_nanos());
     assert_eq!(last.len(), case.file().topics[0].replicas.len());
     for sample in &last {
         let mut replicas = sample.replicas.iter();

@@ -1,5 +1,6 @@
 //! Cancelled reassignments, requested elections and changes of `min.insync.replicas`.
 
+use isrlab_sim::cluster::ReadAt;
 use isrlab_sim::history::{Allowance, Recovery};
 
 use crate::fault_runs::{Run, run, run_text, text};
@@ -84,7 +85,8 @@ fn a_leader_uses_a_new_min_isr_when_it_has_the_metadata() {
     let delay = "kind = 'metadata-delay', broker = 1, at = '99s', for = '21s'";
     for version in ["2.5", "4.4"] {
         let seconds = |faults| {
-            let summary = run(version, faults).summary;
+            let run = run(version, faults);
+            let summary = run.summary.at(ReadAt::EndOfLoad);
             [
                 summary.history.health.under_min_isr.sum_ns,
                 summary.history.outages.observed.longest().as_nanos(),

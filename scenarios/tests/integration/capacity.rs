@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Change, Event, Observer, ReadAt, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 
 /// The share of a card that is left after the headers.
@@ -258,7 +258,7 @@ fn a_delay_limits_a_socket_buffer_like_a_latency() {
             "duration = '20s'\nbrokers = 1\ntopic = [{{ name = 't', replicas = [1] }}]\n\
              producer = [{{ name = 'p', rate = '10/s', 'record.bytes' = '100kB' }}]\n{slow}"
         ));
-        let acked = run.summary.records_acked;
+        let acked = run.summary.at(ReadAt::EndOfLoad).records_acked;
         assert!((120..=128).contains(&acked), "{slow}: {acked}");
     }
 }
@@ -281,9 +281,9 @@ fn the_card_of_a_producer_limits_it() {
          producer = [{ name = 'p', rate = '100/s', 'record.bytes' = '20kB', 'network.bandwidth' = '1MB/s' }]",
     );
     assert!(
-        (940..960).contains(&run.summary.records_acked),
+        (940..960).contains(&run.summary.at(ReadAt::EndOfLoad).records_acked),
         "{}",
-        run.summary.records_acked
+        run.summary.at(ReadAt::EndOfLoad).records_acked
     );
     assert_eq!(run.fullest(), "the outbound network of client p");
 }

@@ -1,8 +1,8 @@
 //! Replication throttles (KIP-73) and stalled fetchers.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ThrottleSide::{self, Follower, Leader};
+use isrlab_sim::cluster::{ReadAt, RunSummary};
 use isrlab_sim::history::Recovery;
 
 use crate::fault_runs::{refusal, run, run_text};
@@ -87,7 +87,7 @@ fn a_replica_that_may_never_fetch_is_behind_and_not_stuck() {
         .replace("kind = 're", "topic = 'a', kind = 're")
         .replace("'6s' } }", "'6s' }, topic = 'a' }, { name = 'busy', topic = 'b', rate = '20/s', record.bytes = 100000 }");
     let summary = run_text("4.4", &text).summary;
-    assert_eq!(summary.exercised.join_attempts, 0);
+    assert_eq!(summary.at(ReadAt::EndOfLoad).exercised.join_attempts, 0);
     assert_eq!(summary.history.recovery, Recovery::CatchingUp);
 }
 

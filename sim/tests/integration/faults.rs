@@ -31,7 +31,7 @@ fn a_paused_leader_checks_the_isr_when_it_resumes() {
     // The check of 20 s is made at the end of the leader's pause.
     assert_eq!(log.shrinks, [(2, 23_000)]);
     let (CheckTimes(times), _) = observe(&spec, 1);
-    assert_eq!(times, [10_000, 23_000, 30_000, 40_000]);
+    assert_eq!(times[..4], [10_000, 23_000, 30_000, 40_000]);
 }
 
 #[derive(Default)]

@@ -1,5 +1,6 @@
 //! The fetch path: waiting, limits, and several partitions in one fetch.
 
+use isrlab_sim::cluster::ReadAt;
 use isrlab_sim::cluster::spec::*;
 
 use crate::common::*;
@@ -85,7 +86,7 @@ fn a_waiting_fetch_counts_no_more_of_a_partition_than_it_may_take() {
     spec.replication.replica_fetch_max_bytes = 1_000;
     spec.producers[0].arrivals = every_ms(5, 1);
     // Each fetch waits its full 500 ms, although there is more than enough.
-    assert_eq!(run(&spec, 1, 0).1.fetches, 4);
+    assert_eq!(run(&spec, 1, 0).1.at(ReadAt::EndOfLoad).fetches, 4);
 }
 
 #[test]

@@ -107,7 +107,9 @@ fn three_replicas_and_one_that_holds_the_high_watermark() {
             (2, 30_030),
             (2, 40_030),
             (2, 50_030),
-            (2, 60_030)
+            (2, 60_030),
+            // While the run settles.
+            (2, 70_030)
         ]
     );
     let (new, summary) = run_case(&case("post-4485"));

@@ -19,12 +19,12 @@ fn invalid_windows_are_refused() {
         "error: --from 3s --to 2s: the window ends before it starts; accepted: ",
     );
     wrong(
-        &["--to", "75s"],
-        "error: --to 75s: is after the end of the run; accepted: up to 74.5s",
+        &["--to", "2h"],
+        "error: --to 7200s: is after the end of the run; accepted: up to ",
     );
     wrong(
-        &["--from", "74.500000001s"],
-        "error: --from 74.500000001s: is after the end of the run",
+        &["--from", "7200.000000001s"],
+        "error: --from 7200.000000001s: is after the end of the run",
     );
     wrong(
         &["--from", "5"],

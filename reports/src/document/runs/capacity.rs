@@ -111,11 +111,12 @@ fn operation(operation: &OperationSummary) -> String {
 }
 
 /// Assumes that the waiting records are as large as the appended ones.
-fn overload(RunDetails { record, .. }: &RunDetails) -> Option<String> {
+fn overload(run: &RunDetails) -> Option<String> {
+    let record = &run.record;
     record.checks.iter().find(|check| check.name == OVERLOAD)?;
     let appended = record.value(MetricId::BytesAppendedPerS)?;
     let offered = appended * record.value(MetricId::RecordsOffered)?
-        / record.value(MetricId::RecordsAppended)?;
+        / run.end_of_load().records_appended as f64;
     (appended > 0.0).then(|| {
         format!(
             "about {}/s were offered, and {}/s appended",
