@@ -346,6 +346,10 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
     let cases = scenarios(|file| {
         traceable(file);
         without_contention(file);
+        // A higher value limits the rate of commits, so later records delay earlier ones.
+        file.settings
+            .get_or_insert_default()
+            .set("replica.fetch.min.bytes", 1);
     });
     relation("cut", (cases, lengths()), |case, delay| {
         let spec = case.spec();
@@ -356,7 +360,8 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
         let cut = SimTime::from_millis((last_fault + delay).as_millis()).min(spec.end_of_load());
 
         let has_loss = trace.first_lost_offer().is_some_and(|at| at < cut);
-        let waits = trace.waits(SimTime::from_nanos(whole.duration_ns));
+        let mut waits = trace.waits(SimTime::from_nanos(whole.duration_ns));
+        waits.sort_unstable();
         let shared = waits.chunk_by(|a, b| (a.0, a.1, a.3) == (b.0, b.1, b.3));
         let earlier = shared.filter(|it| it[0].2 < cut).filter_map(|records| {
             let wait = records[0].3 - records[0].2;

@@ -37,6 +37,8 @@ pub(crate) struct NaiveChecker {
     /// The offer and the failure of each refused record, by the record that follows it.
     refusals: BTreeMap<RecordId, Vec<(SimTime, SimTime)>>,
     content: BTreeMap<Position, RecordId>,
+    /// By the position of its last record. A batch is committed as a whole, as in Kafka.
+    batches: BTreeMap<Position, Batch>,
     /// Every position at which a leader appended the record.
     copies: BTreeMap<RecordId, Vec<Position>>,
     /// By partition and broker.
@@ -385,9 +387,16 @@ impl Observer for NaiveChecker {
                             .take(offset as usize)
                             .skip(from.unwrap_or(0) as usize)
                         {
-                            let id = self.content[position];
-                            self.committed.entry(id).or_insert(at);
-                            self.uncommitted.remove(&id);
+                            for id in self
+                                .batches
+                                .get(position)
+                                .copied()
+                                .into_iter()
+                                .flat_map(ids)
+                            {
+                                self.committed.entry(id).or_insert(at);
+                                self.uncommitted.remove(&id);
+                            }
                         }
                     }
                     RecordEvent::Appended {
@@ -406,6 +415,8 @@ impl Observer for NaiveChecker {
                             log.push(position);
                             self.content.insert(position, id);
                         }
+                        self.batches
+                            .insert((replica.partition, span.term, span.end - 1), batch);
                         self.find_lost(at, ids(batch));
                     }
                     RecordEvent::Expired { partition, span } => {
