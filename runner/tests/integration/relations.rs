@@ -161,14 +161,17 @@ fn traceable(file: &mut ScenarioFile) {
     }
 }
 
-/// Constant latencies and no limits, so that one record does not delay or redraw another.
+/// Constant latencies and no limits on throughput, so that one record does not delay or redraw another.
 fn without_contention(file: &mut ScenarioFile) {
     file.brokers.clear();
     for link in file.links.values_mut() {
         (link.latency, link.bandwidth) = (Some(SimDuration::from_millis(7).into()), None);
     }
-    file.faults
-        .retain(|it| it.network_bandwidth.is_none() && it.leader_throttled_rate.is_none());
+    file.faults.retain(|it| {
+        it.network_bandwidth.is_none()
+            && it.leader_throttled_rate.is_none()
+            && it.kind != FaultKind::SlowDisk
+    });
 }
 
 fn expect(file: &mut ScenarioFile, condition: &str) {
@@ -298,14 +301,13 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
     let cases = scenarios(|file| {
         without_contention(file);
         add_topic(file, "other", vec![1]);
-        // The other producer must not set off a fault, or take a place in a broker's queue.
+        // The other producer must not set off a fault.
         file.faults.retain(|it| {
             it.after != Some(FaultTrigger::Append)
                 && !matches!(
                     it.message,
                     Some(MessageKind::Produce | MessageKind::ProduceResponse)
                 )
-                && it.kind != FaultKind::SlowDisk
         });
     });
     relation("bystander", (cases, Just(())), |case, ()| {
