@@ -254,7 +254,8 @@ impl Check {
     /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
     pub fn explanation(&self) -> &'static str {
         if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
-            return "Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.";
+            return "Gauges and ISR counts stop at the duration, but waits and errors include the time of settling. \
+                    Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.";
         }
         let cause = Cause::all().find(|cause| cause.name() == self.cause);
         cause.map_or("", |cause| cause.describe().1)

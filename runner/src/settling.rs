@@ -10,13 +10,7 @@ const NAME: &str = "the run is long enough";
 
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
 pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
-    let excused = excused_violations(summary, checks);
-    let mut reasons = summary.cut_short.iter();
-    let reason = reasons.find(|reason| {
-        !excused
-            .iter()
-            .any(|&violation| follows_from(reason, violation, summary))
-    });
+let reason = (summary.cut_short.iter()).find(|reason| !is_excused(reason, cell, summary, checks));
     let (status, evidence) = match reason.map(|it| describe(it, cell)) {
         None => (Status::Held, String::new()),
         Some(text) if cell.scenario.file().open_ended == Some(true) => {
@@ -27,20 +21,25 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
     Check::new(CheckKind::Settling, NAME, status, evidence)
 }
 
-/// Returns the partition and the time of each expected or allowed violation.
-fn excused_violations(summary: &RunSummary, checks: &[Check]) -> Vec<(usize, SimTime)> {
-    let is_excused = |name: &str, cause: &str| {
-        let mut excused = checks.iter().filter(|it| it.status == Status::Allowed);
-        excused.any(|it| it.kind.is_property() && it.name == name && it.cause == cause)
+/// Whether an expected or allowed violation explains the reason.
+fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Check]) -> bool {
+    let is_allowed = |name: &str, cause: &str| {
+        let mut allowed = checks.iter().filter(|it| it.status == Status::Allowed);
+        allowed.any(|it| it.kind.is_property() && it.name == name && it.cause == cause)
     };
     let guarantees = (summary.history.violations.iter())
-        .filter(|it| is_excused(it.property.name(), it.cause.name()))
+        .filter(|it| is_allowed(it.property.name(), it.cause.name()))
         .map(|it| (it.partition, it.at));
-    let invariants = (summary.invariants.iter())
-        .filter(|it| is_excused(&it.name, ""))
-        .filter_map(|it| it.violation.as_ref())
-        .map(|it| (it.partition, it.at));
-    guarantees.chain(invariants).collect()
+    // An invariant causes nothing, but it can describe the same change or outage.
+    let is_outage = matches!(reason, CutShort::Outage(_) | CutShort::NoLeader(_));
+    let invariants = (cell.spec.invariants.iter().zip(&summary.invariants))
+        .filter(|(invariant, _)| is_allowed(&invariant.name, ""))
+        .filter_map(|(invariant, result)| {
+            let it = result.violation.as_ref()?;
+            let is_same = reason.at() == Some(it.at) || (is_outage && invariant.reads_outages());
+            is_same.then_some((it.partition, it.at))
+        });
+    guarantees.chain(invariants).any(|violation| follows_from(reason, violation, summary))
 }
 
 /// Whether a violation came first, in the same partition, with no new fault after it.
@@ -70,6 +69,7 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::Operation(fault) => format!("the operation \"{fault}\" did not finish"),
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),
+CutShort::Records => "records were still waiting".to_owned(),
         CutShort::NoLeader(it) => format!("{} ended without a leader", name(it)),
         CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),
         CutShort::Backlog(reader) => format!("{reader} did not catch up"),

@@ -1,5 +1,7 @@
 //! Invariants that users write: conditions on the state of each partition.
 
+use crate::engine::SimDuration;
+use crate::protocol::TimeMs;
 use crate::protocol::expression::{Expression, Operator, Quantity, Unit};
 
 isrlab_protocol::quantities! {
@@ -106,7 +108,14 @@ impl Invariant {
         self.premise.iter().chain([&self.condition])
     }
 
-    pub(crate) fn reads_outages(&self) -> bool {
+    /// Returns the value of [`Self::within`] in a cluster with this `replica.lag.time.max.ms`.
+    pub(crate) fn time_limit(&self, lag_time_max: TimeMs) -> Option<SimDuration> {
+        let millis = self.within.as_ref()?.evaluate(&|_| lag_time_max.as_millis());
+        Some(SimDuration::from_millis(millis.max(0) as u64))
+    }
+
+    /// Whether it reads `writable`.
+    pub fn reads_outages(&self) -> bool {
         self.expressions()
             .flat_map(Expression::quantities)
             .any(|it| it == Observed::State(StateQuantity::Writable))

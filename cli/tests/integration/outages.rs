@@ -77,7 +77,7 @@ fn an_outage_does_not_last_until_a_sticky_producer_returns() {
 
 #[test]
 fn the_threshold_decides_which_records_are_late() {
-    let results = results(&text("cut-alone"), "--set outage.threshold=40s", 0);
+    let results = results(&text("cut-alone"), "--set outage.threshold=40s", 3);
     assert_eq!(seconds(&results, "unavailable_ms_max"), 0.0);
     assert!(seconds(&results, "produce_wait_ms_max") >= 25.0);
 }
@@ -224,4 +224,20 @@ fn an_unknown_value_does_not_restart_a_time_limit() {
     // The new leaders know the follower's offset only when it returns at 103 s.
     replay(&text("unknown-lag"), "").code(1);
     replay(&text("unknown-lag"), "--duration 95s").code(3);
+}
+
+#[test]
+fn a_limit_below_a_wait_that_was_not_late_is_not_tested() {
+    let scenario = text("below-threshold");
+    for threshold in ["1s", "18446744073709ms"] {
+        let got = replay(&scenario, &format!("--set outage.threshold={threshold}")).code(3);
+        assert_eq!(unwrapped(&got.out).matches("lower outage.threshold").count(), 2, "{}", got.shown());
+    }
+    replay(&scenario, "--set outage.threshold=100ms").code(1);
+    replay(&scenario, "--set fault.f.for=100ms").code(0);
+}
+
+#[test]
+fn a_mirror_does_not_test_a_limit_on_the_waits_of_applications() {
+    replay(&text("only-a-mirror-writes"), "").code(3);
 }

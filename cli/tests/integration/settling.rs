@@ -98,3 +98,25 @@ fn a_shutdown_that_has_begun_is_awaited() {
 fn the_locks_of_a_share_group_have_time_to_expire() {
     run("replay forgotten-record.toml --strict").code(0);
 }
+
+#[test]
+fn an_allowed_invariant_excuses_only_the_change_that_violated_it() {
+    run("replay allowed-invariant-before-shrink.toml --strict").code(3).out_has(CUT_SHORT);
+    run("replay two-dead.toml --strict --duration 12s --allow i1 --set topic.t.replicas=[1,2] --set min.insync.replicas=1").code(0);
+}
+
+#[test]
+fn a_reader_that_never_finds_its_position_has_not_caught_up() {
+    run("replay group-never-joins.toml --strict").code(3).out_has("share group h did not catch up");
+    run("replay consumer-never-joins.toml --strict").out_has("consumer d did not catch up");
+}
+
+#[test]
+fn records_that_outlast_the_limit_cut_a_run_short() {
+    run("replay healthy.toml --set producer.p.linger.ms=4000000").out_has("records were still waiting");
+}
+
+#[test]
+fn a_dead_replica_is_not_known_to_catch_up() {
+    run("replay dead-replica-forecast.toml --strict").code(3);
+}

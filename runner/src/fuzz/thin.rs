@@ -77,7 +77,10 @@ fn check_limits(spec: &ClusterSpec, limits: &Fuzz) -> Result<(), &'static str> {
         || (spec.consumers.iter()).any(|it| it.record_time > SimDuration::ZERO)
     {
         "a consumer or share group can fall behind"
-    } else if (spec.topics.iter()).any(|it| it.retention_within(spec.duration).is_some()) {
+    } else if (spec.topics.iter()).any(|it| {
+        it.retention_within(spec.duration + spec.settling_limit())
+            .is_some()
+    }) {
         "retention can delete records"
     } else if has_large_batches {
         "batch.size exceeds a size limit"

@@ -84,12 +84,24 @@ impl Condition<RunQuantity> {
         truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
 
+    /// Whether it limits a metric to less than a wait that the metric ignores. A limit of 0 only
+    /// says that the metric counted nothing.
+    fn is_too_fine(&self, metric: &Metric, summary: &RunSummary) -> bool {
+        let (_, limit_ms) = limits(&self.expression, metric.id);
+        match metric.reading(summary) {
+            Some(Reading::Observed { ignored_ns, .. }) => 0.0 < limit_ms && limit_ms < ignored_ns as f64 / 1e6,
+            _ => false,
+        }
+    }
+
     pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
         let metrics = self.metrics();
         let values = metrics.iter().map(|it| describe(it, summary)).join(", ");
         if self.is_false(summary) {
             let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
             failure(&values, self.failed_clause(fails))
+} else if metrics.iter().any(|it| self.is_too_fine(it, summary)) {
+(Status::NotTested, format!("{values}, but {}", Outages::BELOW_THRESHOLD))
         } else if self.is_certain(summary) {
             (Status::Held, values)
         } else if truth(&self.expression, summary, range) == Interval::TRUE {
@@ -160,7 +172,7 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
 fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
     match (metric.unmet_premise(summary), metric.reading(summary)) {
         (Some(_), _) => Interval::UNKNOWN,
-        (_, Some(Reading::Observed { value, with_missed })) => {
+        (_, Some(Reading::Observed { value, with_missed, .. })) => {
             Interval(scaled(value), scaled(with_missed))
         }
         _ => range(metric, summary),

@@ -144,9 +144,16 @@ pub struct Outages {
     pub wait_max: SimDuration,
     /// A valid record was offered, and the events showed when each record was done.
     pub is_measured: bool,
+    /// Some of the valid records were not those of a mirror.
+    pub has_application_records: bool,
+    /// The longest wait that was not late, and so caused no outage.
+    pub on_time_max: SimDuration,
 }
 
 impl Outages {
+    /// The reason why a limit is not tested, if it is above 0 and below [`Self::on_time_max`].
+    pub const BELOW_THRESHOLD: &str = "a longer wait counted as no outage; lower outage.threshold";
+
     /// The reason why a limit is not tested, if it holds but [`Self::with_missed`] exceeds it.
     pub const MISSED: &str =
         "the load missed a longer time without a running leader or under min.insync.replicas";

@@ -243,6 +243,11 @@ impl Consumer {
         })
     }
 
+    /// Whether it has started, but does not know yet where to read one of its partitions.
+    pub fn lacks_position(&self, partition: PartitionIndex, now: SimTime) -> bool {
+        self.start <= now && self.positions[self.index_of(partition)].offset == UNKNOWN_OFFSET
+    }
+
     /// Returns how many of the `committed` offsets of one of its partitions it still has to read; 0
     /// before its start. Without a position, `auto.offset.reset` decides.
     pub fn lag(&self, partition: PartitionIndex, committed: Range<Offset>, now: SimTime) -> Offset {

@@ -11,7 +11,7 @@ use std::fmt;
 pub use table::{METRICS, MetricId};
 
 use crate::cluster::spec::ClusterSpec;
-use crate::cluster::summary::{ReadAt, RunSummary};
+use crate::cluster::summary::{Forecast, ReadAt, RunSummary};
 
 /// The unit of a [`Metric`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -127,6 +127,20 @@ impl Premise {
         sentence: "a producer offered a valid record, and its wait was observed",
         holds: |summary| summary.history.outages.is_measured,
     };
+    const APPLICATION_WAITED: Premise = Premise {
+        sentence: "a producer other than a mirror's offered a valid record, and its wait was observed",
+        holds: |summary| {
+            let outages = &summary.history.outages;
+            outages.is_measured && outages.has_application_records
+        },
+    };
+    const FORECAST: Premise = Premise {
+        sentence: "all replicas were in sync, or their backlog had a trend",
+        holds: |summary| match summary.catch_up.forecast {
+            Forecast::Needs(_) | Forecast::Never => true,
+            Forecast::Done | Forecast::Unknown => summary.history.health.time_to_sync.is_some(),
+        },
+    };
     const ACKNOWLEDGED: Premise = Premise {
         sentence: "a produce request succeeded",
         holds: |summary| summary.requests_acked > 0,
@@ -192,6 +206,8 @@ pub enum Reading {
         value: MetricValue,
         /// The value if the load had missed no [impaired](crate::history::Outages::impaired) period.
         with_missed: MetricValue,
+        /// The longest wait that the value ignores. A limit above 0 and below this is not tested either.
+        ignored_ns: u64,
     },
     /// The time until an event that never happened. It exceeds every upper limit, and tables have no value.
     Never {

@@ -25,10 +25,10 @@ pub(super) fn millis(value: TimeMs) -> Option<Reading> {
     Some(Reading::Exact(MetricValue::Millis(value.as_millis())))
 }
 
-fn observed(value: SimDuration, with_missed: SimDuration) -> Option<Reading> {
+fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) -> Option<Reading> {
     let [value, with_missed] =
         [value, value.max(with_missed)].map(|it| MetricValue::Nanos(it.as_nanos()));
-    Some(Reading::Observed { value, with_missed })
+    Some(Reading::Observed { value, with_missed, ignored_ns: ignored.as_nanos() })
 }
 
 pub(super) fn outages(
@@ -36,12 +36,12 @@ pub(super) fn outages(
     measure: fn(&Timelines) -> SimDuration,
 ) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(measure(&outages.observed), measure(&outages.with_missed()))
+    observed(measure(&outages.observed), measure(&outages.with_missed()), outages.on_time_max)
 }
 
 pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(outages.wait_max, outages.impaired.longest())
+    observed(outages.wait_max, outages.impaired.longest(), SimDuration::ZERO)
 }
 
 /// A record could have been slower by the impaired time in which none was waiting.
@@ -51,7 +51,7 @@ pub(super) fn longest_latency(summary: &RunSummary) -> Option<Reading> {
     match latency(summary, |it| it.max_ns)? {
         Reading::Exact(MetricValue::Nanos(nanos)) if missed > outages.threshold => {
             let value = SimDuration::from_nanos(nanos);
-            observed(value, outages.impaired.longest().min(value + missed))
+            observed(value, outages.impaired.longest().min(value + missed), SimDuration::ZERO)
         }
         other => Some(other),
     }
@@ -64,6 +64,7 @@ pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
     Some(Reading::Observed {
         value: MetricValue::Count(late),
         with_missed: MetricValue::Count(late.max(was_impaired.into())),
+ignored_ns: 0,
     })
 }
 

@@ -56,7 +56,7 @@ metrics! {
         "Removed replicas that had not rejoined the ISR at the end. Those that a reassignment removed, or that left in the last second, do not count.";
     IsrLeftAtEnd, "isr_left_at_end", Some("left at the end"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| count(s.replicas_left_at_end),
-        "Replicas that left an ISR in the last second of the run.";
+        "Replicas that left an ISR in the last second of the load.";
     IsrShrinkFirstMs, "isr_shrink_first_ms", Some("first shrink"), Moment, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| s.first_shrink.map_or(never(s, SimTime::ZERO), |at| nanos(at.as_nanos())),
         "When the first replica was removed from an ISR.";
@@ -174,10 +174,10 @@ metrics! {
     RecordsPending, "records_pending", Some("without outcome"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |s| count(s.history.records.pending),
         "Records that never got an outcome.";
-    RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Brokers, Harm, WAITED,
+    RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Brokers, Harm, APPLICATION_WAITED,
         late_records,
         "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.";
-    ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Brokers, Harm, WAITED,
+    ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Brokers, Harm, APPLICATION_WAITED,
         longest_wait,
         "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.";
     ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
@@ -197,10 +197,10 @@ metrics! {
         "Records in successful produce requests.";
     RecordsAckedPerS, "records_acked_per_s", None, PerSecond, Mean, EndOfLoad, Brokers, Unobserved, REQUESTED,
         |s| per_second(s.records_acked, s),
-        "Throughput: records in successful produce requests, per second of the run.";
+        "Throughput: records in successful produce requests, per second of the load.";
     BytesAppendedPerS, "bytes_appended_per_s", None, PerSecond, Mean, EndOfLoad, Brokers, Unobserved, REQUESTED,
         |s| per_second(s.bytes_appended, s),
-        "Bytes appended by leaders, per second of the run (`BytesInPerSec`).";
+        "Bytes appended by leaders, per second of the load (`BytesInPerSec`).";
     ReplicatedBytesPerSMax, "replicated_bytes_per_s_max", None, Count, Max, EndOfLoad, Brokers, Unobserved, FETCHED,
         |s| count(s.replicated_bytes_per_s_max),
         "Most bytes that one broker copied from leaders in one second.";
@@ -300,9 +300,9 @@ metrics! {
     RecoveryEstimateMs, "recovery_estimate_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         estimate,
         "Measured or predicted time until all replicas are in sync. A prediction extends the backlog's final trend.";
-    RecoveryNever, "recovery_never", Some("never in sync"), Count, Mean, EndOfLoad, Brokers, Unobserved, RAN,
+    RecoveryNever, "recovery_never", Some("never in sync"), Count, Mean, EndOfLoad, Brokers, Unobserved, FORECAST,
         |s| count((s.catch_up.forecast == Forecast::Never).into()),
-        "Whether replicas will never catch up: 1 if their backlog did not fall at the end of the run, else 0.";
+        "Whether replicas will never catch up: 1 if their backlog did not fall at the end of the load, else 0.";
     CatchUpBytesLast, "catch_up_bytes_last", Some("behind at the end"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         |s| count(s.catch_up.bytes),
         "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy.";

@@ -16,6 +16,8 @@ pub enum CutShort {
     Reassignment(usize),
     /// An outage of the partition never ended.
     Outage(usize),
+    /// Records were still waiting, although they were not late yet.
+    Records,
     /// The partition has committed records, and ended without a leader.
     NoLeader(usize),
     /// This reader, such as `consumer c`, never caught up.
@@ -35,7 +37,7 @@ impl CutShort {
             | CutShort::Reassignment(partition)
             | CutShort::Outage(partition)
             | CutShort::NoLeader(partition) => Some(partition),
-            CutShort::Operation(_)
+            CutShort::Records | CutShort::Operation(_)
             | CutShort::Backlog(_)
             | CutShort::SilentBroker(_)
             | CutShort::Shutdown(_) => None,
