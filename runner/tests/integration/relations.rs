@@ -340,7 +340,9 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
     });
 }
 
-/// Later records move the events of the whole run a little, so the limit is three quarters of its wait.
+/// Later records move the events of the whole run a little, which can cost another fetch and retry.
+/// So the limit is a quarter, and at least 1.5 s, below the wait.
+///
 /// A wait that a later record shares counts only if the load did not pause for most of it: two distant
 /// failures form one series, and the first does not announce the second.
 #[test]
@@ -376,7 +378,8 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
             (!has_pause).then_some(wait)
         });
         let wait = earlier.max().unwrap_or_default();
-        let limit = SimDuration::from_millis(wait.as_millis() * 3 / 4);
+        let margin_ms = (wait.as_millis() / 4).max(1_500);
+        let limit = SimDuration::from_millis(wait.as_millis().saturating_sub(margin_ms));
         let has_wait = limit > spec.outage_threshold;
         let conditions = [
             has_loss.then(|| "records_lost == 0".to_owned()),
