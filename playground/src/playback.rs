@@ -158,7 +158,7 @@ impl Playback {
         let link_faults =
             faults.filter_map(|(fault, windows)| LinkState::of_fault(spec, fault, windows));
         let traffic = run
-            .end_of_load()
+            .summary
             .history
             .overview
             .iter()
@@ -180,7 +180,7 @@ impl Playback {
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.reader_names().cloned().collect(),
-            interval: ms(run.end_of_load().history.overview.interval.as_nanos()),
+            interval: ms(run.summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             link_states: link_faults.chain(saturations).collect(),
             controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),

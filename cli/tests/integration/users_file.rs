@@ -91,9 +91,8 @@ fn an_untested_cell_is_not_called_a_pass() {
     for scenario in ["flapping-map", "s.toml --profile kafka-4.4"] {
         let got = run_in(&lab, &format!("sweep {scenario} {vary}"))
             .code(0)
-            .out_has("untested in every cell");
-        let rest = got.out.replace("Which settings pass", "").to_lowercase();
-        assert!(!rest.contains("pass"), "{}", got.shown());
+            .out_has("not tested");
+        assert!(!got.out.to_lowercase().contains("pass"), "{}", got.shown());
     }
     run_in(
         &lab,

@@ -1,4 +1,4 @@
-//! The whole cluster over time: throughput, produce latency, unhealthy partitions, and the fullest resources.
+//! The whole cluster over time: throughput, waits, unhealthy partitions, and the fullest resources.
 //!
 //! A record is *offered* when the application passes it to a producer.
 
@@ -17,7 +17,7 @@ use crate::human::{counted, duration, ms};
 use crate::run_log::{Details, RunDetails};
 
 const THROUGHPUT: &str = "records per second";
-const LATENCY: &str = "produce latency of the records offered at that time";
+const WAIT: &str = "wait of the records offered at that time";
 const PARTITIONS: &str = "unhealthy partitions";
 /// The maximum number of resources whose utilisation is drawn.
 const RESOURCES_MAX: usize = 4;
@@ -25,19 +25,14 @@ const RESOURCES_MAX: usize = 4;
 const SWITCHES_MAX: usize = 80;
 
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
-    let texts = ("overview", "throughput, latency and partitions");
+    let texts = ("overview", "throughput, waits and partitions");
     let mut figure = replay::figure(details, texts, vec![String::new()], 1, |run, _| {
         Some(panel(run))
     })?;
-    for title in [THROUGHPUT, LATENCY, PARTITIONS] {
+    for title in [THROUGHPUT, WAIT, PARTITIONS] {
         figure.omit_if_zero(title);
     }
-    let interval = ms(details.runs[0]
-        .end_of_load()
-        .history
-        .overview
-        .interval
-        .as_nanos());
+    let interval = ms(details.runs[0].summary.history.overview.interval.as_nanos());
     figure
         .caption
         .push(format!("Intervals of {}.", duration(interval)));
@@ -51,7 +46,7 @@ fn line(
     value: fn(&Interval) -> Option<f64>,
 ) -> Series {
     let values = run
-        .end_of_load()
+        .summary
         .history
         .overview
         .iter()
@@ -66,7 +61,7 @@ fn line(
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
 fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let is_sparse = runs.iter().any(|(run, _)| {
-        let intervals = run.end_of_load().history.overview.iter();
+        let intervals = run.summary.history.overview.iter();
         intervals.map(|it| it.1.offered == 0).dedup().count() > SWITCHES_MAX
     });
     let (merged, note) = if is_sparse {
@@ -75,7 +70,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         (1, "")
     };
     let rates = |run: &RunDetails, records: fn(&Interval) -> u64| {
-        let intervals = run.end_of_load().history.overview.iter().collect_vec();
+        let intervals = run.summary.history.overview.iter().collect_vec();
         let rates = intervals.chunks(merged).map(|chunk| {
             let from = chunk[0].0.start;
             let to = chunk[chunk.len() - 1].0.end;
@@ -92,7 +87,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let mut series = offered.series;
     for ((run, name), style) in runs.iter().zip([0, 6, 2, 3, 1, 5, 7].into_iter().cycle()) {
         let lost = run
-            .end_of_load()
+            .summary
             .history
             .overview
             .iter()
@@ -115,7 +110,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
 }
 
 fn panel(run: &RunDetails) -> Panel {
-    let mut latencies = vec![
+    let mut waits = vec![
         line(run, "maximum", BEHIND, |it| {
             it.wait_mean().map(|_| ms(it.wait_max.as_nanos()))
         })
@@ -125,7 +120,7 @@ fn panel(run: &RunDetails) -> Panel {
         }),
     ];
     if run.summary.history.records.pending > 0 {
-        latencies.push(
+        waits.push(
             line(
                 run,
                 "lower bound: still waiting at the end",
@@ -152,7 +147,7 @@ fn panel(run: &RunDetails) -> Panel {
         Row {
             includes: (0.0, 10.0),
             height: 75.0,
-            ..Row::new(LATENCY, Scale::LogTime(0.5), latencies)
+            ..Row::new(WAIT, Scale::LogTime(0.5), waits)
         },
         Row::new(PARTITIONS, Scale::Count, partitions),
     ];
@@ -223,7 +218,7 @@ pub fn slider(details: &Details) -> Figure {
         runs.push((run, format!("acknowledged/s, {}", run.spec.profile.name())));
         series.extend(STATES.iter().enumerate().map(|(index, (name, colour))| {
             let states = run
-                .end_of_load()
+                .summary
                 .history
                 .overview
                 .iter()

@@ -13,7 +13,8 @@ use isrlab_sim::cluster::BrokerChangeKind::{
 };
 use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Change, ClusterSpec, Resource, RunSummary, WaitEnd,
+    BrokerChange, BrokerChangeKind, Change, ClusterSpec, IsrCause, IsrChangeKind, Resource,
+    RunSummary, WaitEnd,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::ProduceError;
@@ -31,6 +32,7 @@ const EPISODE_GAP_NS: u64 = BURST_GAP.as_nanos();
 const LOOKBACK_NS: u64 = 30_000_000_000;
 /// The maximum number of incidents. The last one includes all later episodes, so totals are right.
 const INCIDENTS_MAX: usize = 20;
+const UNKNOWN: &str = "reason unknown";
 const BUFFER_FULL: &str = "buffer.memory full";
 /// The start of a reason that ends with the name of a fault.
 pub(crate) const DURING_FAULT: &str = "during fault ";
@@ -67,6 +69,8 @@ pub(crate) struct Impact {
     pub time: Range<u64>,
     /// The longest outage of one partition.
     pub unavailable_ns: u64,
+    /// An outage had not ended when the run did.
+    pub is_open: bool,
     /// The longest uninterrupted time for which the brokers' state explains a wait.
     explained_ns: u64,
     /// The longest wait of a record; 0 if none was delayed.
@@ -107,6 +111,7 @@ impl Impact {
             .iter()
             .for_each(|(cause, count)| *self.lost.entry(cause).or_default() += count);
         self.duplicated += other.duplicated;
+        self.is_open |= other.is_open;
     }
 
     fn add_reason(&mut self, reason: &str) {
@@ -185,6 +190,23 @@ impl RunLog {
         impacts
     }
 
+    /// Returns, by partition, the time and the broker of each removal from the ISR that a leader asked for.
+    fn removals_by_leaders(&self) -> Vec<Vec<(u64, i32)>> {
+        let mut removals = vec![Vec::new(); self.layout.partitions.len()];
+        for (at, change) in &self.changes {
+            if let Change::Isr(change) = change
+                && change.kind == IsrChangeKind::Shrink
+            {
+                let slow = change
+                    .replicas
+                    .iter()
+                    .filter(|it| it.cause != IsrCause::Controller);
+                removals[change.partition].extend(slow.map(|it| (at.as_nanos(), it.broker)));
+            }
+        }
+        removals
+    }
+
     /// Combines the log of a finished run with the history checker's findings.
     pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
         let faults = &self.fault_periods(spec.faults.len(), summary.duration_ns);
@@ -215,7 +237,15 @@ impl RunLog {
         }
         let mut episodes = Vec::new();
         let oversized = oversized_topics(spec, summary);
-        for (index, own, history, name) in izip!(0.., by_partition, partitions, names) {
+        let removals = self.removals_by_leaders();
+        for (index, mut own, history, name) in izip!(0.., by_partition, partitions, names) {
+            let last_harm = own
+                .iter_mut()
+                .map(|it| &mut it.impact)
+                .rfind(|it| it.unavailable_ns > 0 || !it.errors.is_empty() || !it.lost.is_empty());
+            if let Some(impact) = last_harm {
+                impact.is_open = summary.history.open_outages.contains(&index);
+            }
             for mut episode in own {
                 let restart = mirror_fault(&episode.impact, index, spec, faults);
                 let faults =
@@ -239,6 +269,12 @@ impl RunLog {
                 if episode.impact.reasons.is_empty() {
                     episode.impact.reasons.extend(restart);
                 }
+                name_slow_followers(
+                    &mut episode.impact,
+                    history,
+                    &removals[index],
+                    spec.outage_threshold.as_nanos(),
+                );
                 let time = episode.impact.time.start..=episode.impact.time.end;
                 if history.unclean_elections.iter().any(|at| time.contains(at)) {
                     episode.impact.add_reason("unclean election");
@@ -275,6 +311,28 @@ impl RunLog {
         }
         add_recoveries(&mut incidents, &events);
         incidents
+    }
+}
+
+/// A follower that fetches too slowly is no obstacle in the brokers' state. It shows when its leader removes it,
+/// in an outage that has had no other reason for `threshold_ns`.
+fn name_slow_followers(
+    impact: &mut Impact,
+    history: &PartitionHistory,
+    removals: &[(u64, i32)],
+    threshold_ns: u64,
+) {
+    let time = impact.time.start..=impact.time.end;
+    for &(at, broker) in removals.iter().filter(|it| time.contains(&it.0)) {
+        let outage = history
+            .outages
+            .get(history.outages.partition_point(|it| it.until_ns < at));
+        if outage
+            .is_some_and(|it| it.reason.is_none() && at.saturating_sub(it.from_ns) > threshold_ns)
+        {
+            impact.reasons.retain(|it| it != UNKNOWN);
+            impact.add_reason(&format!("follower {broker} fell behind"));
+        }
     }
 }
 
@@ -429,7 +487,7 @@ fn explain<'a>(
 ) {
     let impact = &mut episode.impact;
     let threshold = summary.history.outages.threshold.as_nanos();
-    let has_long_wait = impact.wait_ns > impact.explained_ns + threshold;
+    let has_long_wait = impact.wait_ns > impact.explained_ns.saturating_add(threshold);
     let has_only_loss =
         !impact.lost.is_empty() && impact.wait_ns.max(impact.explained_ns) < threshold;
     let [from, until] = [impact.time.start + impact.explained_ns, impact.time.end + 1]
@@ -527,7 +585,7 @@ fn likely_reason(summary: &RunSummary, replicas: &[i32]) -> String {
         throttles.filter(|it| it.side == ThrottleSide::Follower && replicas.contains(&it.broker));
     match throttles.max_by_key(|it| it.limited_ns) {
         Some(it) => format!("probably the follower throttle of broker {}", it.broker),
-        None => "reason unknown".to_owned(),
+        None => UNKNOWN.to_owned(),
     }
 }
 

@@ -36,6 +36,7 @@ pub(crate) fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Tabl
 }
 
 /// One row is the whole cluster in one interval, dated by its start.
+/// If the run needs time to [settle](verdicts.md#runs-settle), the last row begins at `duration` and covers all of that time.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "overview")]
 struct OverviewRow {
@@ -154,7 +155,7 @@ struct TimelineRow<'a> {
     replica_leo: i64,
     /// The replica's log end offset as the leader knows it.
     replica_known_leo: Option<i64>,
-    /// Records that the leader has and the replica does not.
+    /// Records that the leader has, or had when it stopped leading, and the follower does not.
     lag_messages: i64,
     /// Time since the replica was last caught up, as the leader knows it.
     lag_ms: Option<i64>,

@@ -360,3 +360,23 @@ fn lines_run_over_numbers_and_never_join_categories() {
     };
     assert_eq!(parts.len(), 2);
 }
+
+#[test]
+fn the_overview_draws_waits_that_end_after_the_load() {
+    let text = include_str!("../../../cli/tests/gate/second-broker-dies.toml");
+    // The last fault would begin after the end.
+    let (text, _) = text.rsplit_once("[[fault]]").unwrap();
+    let report = run(&plan_of(
+        &text.replace("200s", "35s"),
+        "demo",
+        &["kafka-4.1"],
+        1,
+    ));
+    let row = &panels(&report, "overview")[0].rows[1];
+    assert!(row.title.starts_with("wait of"));
+    let (line, table) = (points(row, "maximum"), report.rows("overview.csv"));
+    assert!(line.last().unwrap().1 > 15_000.0);
+    assert_steps(&line, &select(&table, &[]), |it| {
+        number(it, "produce_wait_max_ms")
+    });
+}

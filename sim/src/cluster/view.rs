@@ -6,7 +6,7 @@ use super::machine::Machine;
 use super::network::Network;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, Host, Replica};
-use crate::protocol::{History, LogOffsets, Offset, ReplicaSlot};
+use crate::protocol::{History, LogOffsets, Offset, ReplicaSlot, TermId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
 /// when it stops, so its state alone cannot tell.
@@ -15,7 +15,26 @@ pub(super) struct LatestLeader {
     slot: ReplicaSlot,
     epoch: i32,
     /// Its log when it resigned; `None` while it leads.
-    final_log: Option<LogOffsets>,
+    final_log: Option<LeaderLog>,
+}
+
+/// The log against which the lag of a follower is measured.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LeaderLog {
+    start: Offset,
+    offsets: LogOffsets,
+    term: TermId,
+}
+
+impl From<&Replica> for LeaderLog {
+    #[inline]
+    fn from(leader: &Replica) -> Self {
+        LeaderLog {
+            start: leader.log_start_offset(),
+            offsets: leader.log(),
+            term: leader.term(),
+        }
+    }
 }
 
 impl LatestLeader {
@@ -29,7 +48,7 @@ impl LatestLeader {
                 final_log: None,
             };
         } else if slot == self.slot {
-            self.final_log = Some(replica.log());
+            self.final_log = Some(replica.into());
         }
     }
 }
@@ -63,10 +82,16 @@ impl<'a> View<'a> {
     pub(crate) fn latest_leader(&self, partition: PartitionIndex) -> (Host, LogOffsets) {
         let latest = &self.leaders[partition.index()];
         let host = self.config.partitions[partition].hosts[latest.slot];
-        (
-            host,
-            latest.final_log.unwrap_or(self.replica_on(host).log()),
-        )
+        (host, self.latest_log(partition).offsets)
+    }
+
+    /// Returns the latest leader's log as a leader. What it loses after it has resigned brings no follower closer.
+    #[inline]
+    pub(crate) fn latest_log(&self, partition: PartitionIndex) -> LeaderLog {
+        let latest = &self.leaders[partition.index()];
+        latest
+            .final_log
+            .unwrap_or_else(|| self.replica(partition, latest.slot).into())
     }
 
     /// Whether a replica acts as the leader, and its broker handles requests.
@@ -84,16 +109,16 @@ impl<'a> View<'a> {
 
     /// Returns the number of records in the leader's log after the prefix that a follower shares with it.
     #[inline]
-    pub(crate) fn follower_lag(&self, leader: &Replica, follower: &Replica) -> Offset {
-        let end = leader.log().log_end_offset;
+    pub(crate) fn follower_lag(&self, leader: LeaderLog, follower: &Replica) -> Offset {
+        let end = leader.offsets.log_end_offset;
         let mut shared = follower.log().log_end_offset.min(end);
-        if leader.term() != follower.term()
+        if leader.term != follower.term()
             && let Some(offsets) = self
                 .history
-                .difference(leader.term(), follower.term(), shared)
+                .difference(leader.term, follower.term(), shared)
         {
             shared = offsets.start;
         }
-        (end - shared.max(leader.log_start_offset())).max(0)
+        (end - shared.max(leader.start)).max(0)
     }
 }

@@ -100,11 +100,11 @@ pub enum Change {
         /// The leader epoch of the record on `leader`.
         epoch_on_leader: i32,
     },
-    /// The brokers' state kept a partition from committing. Reported when the period ends. It explains an outage, but does not measure one.
+    /// Reported when the period ends. It is not an outage, but it can explain one.
     Unavailable(Unavailable),
     /// A step in the lifecycle of a broker.
     Broker(BrokerChange),
-    /// A fault begins. `fault` is its index in the scenario.
+    /// A fault begins. In events.csv, `fault` is its name.
     #[serde(rename = "fault")]
     FaultStarted {
         /// The index of the fault in the scenario.

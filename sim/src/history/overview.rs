@@ -171,6 +171,9 @@ impl Overview {
                 interval.unavailable +=
                     u32::from(next.is_some_and(|it| it.from < start + self.interval));
             }
+            if let Some((since, totals)) = &mut self.settling {
+                totals.unavailable += u32::from(timeline.next(*since).is_some());
+            }
         }
     }
 

@@ -96,6 +96,11 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
         checks,
         ..
     } = grid.results;
+    let has_loss = |cell: &CellResult| cell.metric(MetricId::RecordsLost).max() > Some(0.0);
+    // The list of checks says why no cell was tested.
+    if cells.iter().all(|it| it.outcome == Outcome::Skipped) && !cells.iter().any(has_loss) {
+        return Vec::new();
+    }
     let margins = checks
         .iter()
         .filter_map(|total| Some((total.cell?, (total.check.margins.first()?, total))));
@@ -119,8 +124,7 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
             Outcome::Skipped => "untested",
             Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated => "pass",
         };
-        let has_loss = cell.metric(MetricId::RecordsLost).max() > Some(0.0);
-        let loss = if has_loss { " with loss" } else { "" };
+        let loss = if has_loss(cell) { " with loss" } else { "" };
         let value = value(cell).map_or(String::new(), |it| format!(": {it}"));
         format!("{word}{loss}{value}")
     };

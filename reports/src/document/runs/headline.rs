@@ -284,10 +284,18 @@ fn harm_clause(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
             grids::only_with(grid, cells)
         )
     } else if let Some(id) = shown {
+        let is_maximum = grid.results.plan.seeds.count > 1;
+        // "Records failed: 0" makes sense, but "for 0" and "up to 0" do not.
+        let shows_zero = clause.ends_with(": {}") && !is_maximum;
+        let shown = grid.results.cells.iter().filter(|cell| {
+            shows_zero
+                || cell.metric(id).max() > Some(0.0)
+                || cells.iter().any(|it| it.cell == cell.cell)
+        });
         fill(
             clause,
-            &comparison(grid.results, id.into()),
-            grid.results.plan.seeds.count > 1,
+            &comparison(grid.results, shown, id.into()),
+            is_maximum,
         )
     } else {
         clause.to_owned() + &under(grid.results, cells)
@@ -325,7 +333,7 @@ fn fact(results: &Results, harms: &[MetricId], is_alone: bool) -> Option<String>
     {
         return Some(fill(
             clause,
-            &comparison(results, metric.into()),
+            &comparison(results, cells.iter(), metric.into()),
             is_maximum,
         ));
     }
@@ -339,13 +347,17 @@ fn fact(results: &Results, harms: &[MetricId], is_alone: bool) -> Option<String>
     let metric = results.plan.asked_metrics().into_iter().find(differs)?;
     Some(fill(
         &format!("the metric {} is {{}}", metric.name()),
-        &comparison(results, metric),
+        &comparison(results, cells.iter(), metric),
         is_maximum,
     ))
 }
 
 /// Returns `7 s under kafka-2.4, 17.6 s under kafka-2.5`. Of many values it has the lowest and the highest.
-fn comparison(results: &Results, metric: Statistic) -> String {
+fn comparison<'a>(
+    results: &Results,
+    cells: impl Iterator<Item = &'a CellResult>,
+    metric: Statistic,
+) -> String {
     let max = |cell: &CellResult| cell.metric(metric).max();
     let whole = WHOLES.into_iter().find(|&(part, _)| metric == part.into());
     let text = |cell: &CellResult| match (
@@ -358,7 +370,7 @@ fn comparison(results: &Results, metric: Statistic) -> String {
         }
         (Some(value), _) => wording::value(metric, value),
     };
-    let groups = grouped(results.cells.iter().map(|cell| (text(cell), cell)));
+    let groups = grouped(cells.map(|cell| (text(cell), cell)));
     let describe =
         |(text, cells): &(String, Vec<&CellResult>)| text.clone() + &under(results, cells);
     match groups

@@ -104,6 +104,7 @@ fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
                     (level < 2).then_some(index),
                     (level < 3).then_some(&episode.impact.reasons),
                     episode.impact.wait_ns > 0,
+                    episode.impact.is_open,
                     // A row with a loss must not name partitions that lost nothing.
                     episode.impact.lost.is_empty(),
                 );
@@ -117,7 +118,7 @@ fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
     });
     groupings
         .find(|groups| groups.len() <= ROWS_MAX)
-        .expect("the last level has four groups")
+        .expect("the last level has eight groups")
 }
 
 fn row(episodes: &[&Episode]) -> [Cell; 8] {
@@ -131,7 +132,11 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
     };
     let seconds = [impact.time.start, impact.time.end].map(|ns| human::trimmed(ns as f64 / 1e9, 1));
     [
-        format!("{} s", seconds.iter().dedup().join("–")).into(),
+        if impact.is_open {
+            format!("from {} s, not ended", seconds[0]).into()
+        } else {
+            format!("{} s", seconds.iter().dedup().join("–")).into()
+        },
         partitions(episodes.iter().map(|episode| &episode.partition)).into(),
         leaders(episodes).into(),
         number(impact.lost.values().sum::<u64>() as f64, human::count),

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use isrlab_sim::cluster::TimestampStats;
 use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimTime, Streams};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
@@ -104,7 +104,8 @@ fn describe_clocks(run: &RunDetails) -> Vec<String> {
 }
 
 fn describe_retention(run: &RunDetails) -> Vec<String> {
-    let is_checked = run.spec.replication.log_retention_check_interval <= run.spec.duration;
+    let streams = Streams::new(run.record.seed);
+    let end = SimTime::from_nanos(run.summary.duration_ns);
     let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
     let clauses = topics.filter_map(|(topic, stats)| {
         let name = &topic.name;
@@ -117,8 +118,10 @@ fn describe_retention(run: &RunDetails) -> Vec<String> {
             ));
         }
         let is_skewed = stats.behind_max_ms.max(stats.ahead_max_ms) > topic.storage.retention?.time;
-        (is_skewed && !is_checked).then(|| {
-            "the run ends before the first retention check (log.retention.check.interval.ms)".into()
+        let partitions = run.log.layout.partitions.iter().zip(&run.partitions);
+let unchecked = partitions.filter(|(it, _)| it.topic == *name).filter_map(|(_, history)| history.leaders.last()?.1)
+.find(|&leader| run.spec.first_retention_check(&streams, leader) > end)?;
+is_skewed.then(|| { format!("the run ends before the first retention check of broker {unchecked} (log.retention.check.interval.ms)")
         })
     });
     clauses.dedup().collect()

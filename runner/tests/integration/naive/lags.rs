@@ -20,6 +20,8 @@ struct Partition {
     epoch: i32,
     /// Its high watermark when it resigned.
     final_high_watermark: Option<Offset>,
+    /// Its log at that time.
+    final_log: Option<Vec<usize>>,
     /// By consumer: the end of its latest read.
     positions: BTreeMap<u32, Offset>,
     /// No leader has deleted a record at or above this offset.
@@ -35,8 +37,11 @@ impl Partition {
 
     fn follower_lag(&self) -> Offset {
         let log = |broker| self.logs.get(broker).map_or(&[][..], |it| it);
-        let leader = log(&self.leader);
+        let leader = self.final_log.as_deref().unwrap_or(log(&self.leader));
         let shared = self.replicas.iter().map(|broker| {
+            if *broker == self.leader {
+                return leader.len() as Offset;
+            }
             if leader.starts_with(log(broker)) {
                 return log(broker).len() as Offset;
             }
@@ -201,8 +206,10 @@ impl NaiveLags {
                 if role.leads && role.leader_epoch >= it.epoch {
                     (it.leader, it.epoch, it.final_high_watermark) =
                         (role.broker, role.leader_epoch, None);
+                    it.final_log = None;
                 } else if !role.leads && role.broker == it.leader {
                     it.final_high_watermark = Some(it.high_watermark());
+                    it.final_log = Some(it.logs.get(&it.leader).cloned().unwrap_or_default());
                 }
             }
             _ => {}

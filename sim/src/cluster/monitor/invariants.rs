@@ -210,7 +210,7 @@ impl Reading<'_> {
             FollowerLeo => Some(view.replica(partition, slot).log().log_end_offset),
             Lag => self
                 .leader
-                .map(|(_, it)| view.follower_lag(it, view.replica(partition, slot))),
+                .map(|(_, it)| view.follower_lag(it.into(), view.replica(partition, slot))),
         };
         value.map_or(Interval::UNKNOWN, Interval::exactly)
     }
@@ -347,6 +347,8 @@ struct Check {
     reads_time: bool,
     /// By partition. A partition that has violated it is not evaluated again.
     is_violated: Vec<bool>,
+    /// By partition: whether its latest result depended on an unknown value.
+    is_unknown: Vec<bool>,
     /// By partition; empty without `within`.
     failing: Vec<Failing>,
     /// By partition; empty unless [`Monitor::set_outages`] has set them.
@@ -363,6 +365,7 @@ impl Check {
             is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
             reads_time: quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp)),
             is_violated: vec![false; partitions],
+            is_unknown: vec![false; partitions],
             failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
             outages: Vec::new(),
             role,
@@ -402,6 +405,7 @@ impl Check {
             SimDuration::from_millis(reading.bounds(it).0.clamp(0, i64::MAX.into()) as u64)
         });
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
+        self.is_unknown[partition.index()] = false;
         for slot in slots.iter() {
             reading.slot = slot;
             let earlier = previous.as_ref().and_then(|failing| failing[slot]);
@@ -409,6 +413,7 @@ impl Check {
                 Truth::NoPremise => {}
                 Truth::Unknown => {
                     self.result.was_unknown = true;
+                    self.is_unknown[partition.index()] = true;
                     // Only a known value ends a `within` period.
                     if let (Some((since, _)), Some(within)) = (earlier, within) {
                         self.failing[partition.index()][slot] = earlier;
@@ -614,9 +619,12 @@ impl InvariantChecker {
         let mut results = Vec::new();
         for check in &self.checks {
             let open = check.failing.iter().flatten().flatten();
+            let ends_unknown = check.is_unknown.contains(&true);
+            let unknown = ends_unknown.then_some("a value that it needs was unknown at the end");
             match (check.role, &check.result.violation) {
                 (Role::Own, _) => results.push(InvariantResult {
                     open: open.map(|&(since, _)| since).min(),
+                    untestable: check.result.untestable.or(unknown),
                     ..check.result.clone()
                 }),
                 (Role::WorstCase(index), None) if results[index].is_tested => {

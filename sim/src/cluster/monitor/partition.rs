@@ -151,6 +151,7 @@ impl PartitionRecord {
     pub(crate) fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
         let since = std::mem::replace(&mut self.behind_since[slot], SimTime::MAX);
         let length = (now - since).as_nanos();
+        stats.hw_pause_max_ns = stats.hw_pause_max_ns.max(length);
         if length > HW_STALL_THRESHOLD.as_nanos() {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
@@ -548,9 +549,9 @@ impl Monitor {
                         high_watermark: replica_log.high_watermark,
                         diverged,
                         known_leo: if leads { leo } else { follower.log_end_offset },
-                        lag_messages: if is_assigned {
+                        lag_messages: if is_assigned && !leads {
                             view.follower_lag(
-                                view.replica_on(leader),
+                                view.latest_log(partition),
                                 view.replica(partition, slot),
                             )
                         } else {

@@ -46,6 +46,13 @@ impl TimerPhases {
 }
 
 impl ClusterSpec {
+    /// Returns when the broker with this `broker.id` first checks retention in a run, unless it stops before.
+    pub fn first_retention_check(&self, streams: &Streams, broker: i32) -> SimTime {
+        let period = self.replication.log_retention_check_interval;
+        self.timer_phases
+            .first(streams, &format!("broker {broker}"), "retention", period)
+    }
+
     /// Returns when a client first refreshes its metadata, and whose turn it then is. Kafka's
     /// `NetworkClient.leastLoadedNode` starts its search at a random broker.
     pub(crate) fn first_refresh(

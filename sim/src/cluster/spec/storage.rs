@@ -34,7 +34,7 @@ impl TopicSpec {
         [message, segment.try_into().unwrap_or(u32::MAX)]
     }
 
-    /// Returns its retention, unless that cannot delete anything in a run of this length.
+    /// Returns its retention, unless that cannot delete anything in a run of this length, settling included.
     pub fn retention_within(&self, duration: SimDuration) -> Option<Retention> {
         self.storage.retention.filter(|it| {
             it.bytes.is_some()

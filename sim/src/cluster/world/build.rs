@@ -41,6 +41,7 @@ impl Cluster {
     pub(crate) fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
         spec.check()?;
         let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
+        let longest_run = spec.duration + spec.settling_limit();
         let assigned = spec
             .all_partitions()
             .map(|(topic, number)| topic.partitions[number].replicas.len());
@@ -54,7 +55,7 @@ impl Cluster {
                 let (bytes, rule) = (topic.storage.record_bytes, spec.profile.fetch_size_rule);
                 stored_term = arena.records.begin_stored(bytes, rule);
             }
-            if let Some(limits) = topic.retention_within(spec.duration) {
+            if let Some(limits) = topic.retention_within(longest_run) {
                 let segments = PartitionSegments::new(limits, stored, topic.timestamps.is_some());
                 arena.segments.insert(partition, segments);
             }
@@ -219,7 +220,7 @@ impl Cluster {
                 "checkpoint",
                 settings.high_watermark_checkpoint_interval,
             );
-            let cleanup = first(&actor, "retention", settings.log_retention_check_interval);
+            let cleanup = spec.first_retention_check(streams, broker_spec.id);
             self.broker(id, observer, |broker, cx| {
                 broker.begin(first_heartbeat, checkpoint, cleanup, cx)
             });

@@ -253,7 +253,7 @@ impl Monitor {
         let (lags, stats) = (&mut self.lags, &mut self.stats);
         while let Some(partition) = lags.stale_followers.pop() {
             let record = &self.partitions[partition];
-            let leader = view.replica(partition, record.latest);
+            let leader = view.latest_log(partition);
             for slot in record.replicas.iter().filter(|&it| it != record.latest) {
                 let lag = view.follower_lag(leader, view.replica(partition, slot));
                 stats.lag_messages_max = stats.lag_messages_max.max(lag);
