@@ -10,7 +10,8 @@ const NAME: &str = "the run is long enough";
 
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
 pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
-let reason = (summary.cut_short.iter()).find(|reason| !is_excused(reason, cell, summary, checks));
+    let reason =
+        (summary.cut_short.iter()).find(|reason| !is_excused(reason, cell, summary, checks));
     let (status, evidence) = match reason.map(|it| describe(it, cell)) {
         None => (Status::Held, String::new()),
         Some(text) if cell.scenario.file().open_ended == Some(true) => {
@@ -39,7 +40,9 @@ fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Ch
             let is_same = reason.at() == Some(it.at) || (is_outage && invariant.reads_outages());
             is_same.then_some((it.partition, it.at))
         });
-    guarantees.chain(invariants).any(|violation| follows_from(reason, violation, summary))
+    guarantees
+        .chain(invariants)
+        .any(|violation| follows_from(reason, violation, summary))
 }
 
 /// Whether a violation came first, in the same partition, with no new fault after it.
@@ -69,7 +72,7 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::Operation(fault) => format!("the operation \"{fault}\" did not finish"),
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),
-CutShort::Records => "records were still waiting".to_owned(),
+        CutShort::Records => "records were still waiting".to_owned(),
         CutShort::NoLeader(it) => format!("{} ended without a leader", name(it)),
         CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),
         CutShort::Backlog(reader) => format!("{reader} did not catch up"),

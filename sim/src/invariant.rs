@@ -110,7 +110,10 @@ impl Invariant {
 
     /// Returns the value of [`Self::within`] in a cluster with this `replica.lag.time.max.ms`.
     pub(crate) fn time_limit(&self, lag_time_max: TimeMs) -> Option<SimDuration> {
-        let millis = self.within.as_ref()?.evaluate(&|_| lag_time_max.as_millis());
+        let millis = self
+            .within
+            .as_ref()?
+            .evaluate(&|_| lag_time_max.as_millis());
         Some(SimDuration::from_millis(millis.max(0) as u64))
     }
 

@@ -132,15 +132,15 @@ impl Simulation {
         }
         let results = spec.invariants.iter().zip(&mut summary.invariants);
         for (invariant, result) in results.filter(|(it, _)| it.reads_outages()) {
-let limit = invariant.time_limit(spec.replication.replica_lag_time_max.into());
+            let limit = invariant.time_limit(spec.replication.replica_lag_time_max.into());
             if end != RunEnd::Finished {
                 (result.violation, result.partitions) = (None, 0);
                 result.untestable = Some("the run did not finish");
             } else if !outages.is_measured {
                 result.untestable = Some("no producer offered a valid record");
-} else if limit.is_some_and(|it| !it.is_zero() && it < outages.on_time_max) {
-result.untestable = Some(Outages::BELOW_THRESHOLD);
-}
+            } else if limit.is_some_and(|it| !it.is_zero() && it < outages.on_time_max) {
+                result.untestable = Some(Outages::BELOW_THRESHOLD);
+            }
         }
         Ok(end)
     }
@@ -171,7 +171,9 @@ result.untestable = Some(Outages::BELOW_THRESHOLD);
         let totals = cluster.finish(now, &mut Tee::new(checker, observer));
         let history = checker.finish(now);
         cut_short.extend(history.open_outages.iter().copied().map(CutShort::Outage));
-if history.open_outages.is_empty() && checker.has_waiting_records() { cut_short.push(CutShort::Records); }
+        if history.open_outages.is_empty() && checker.has_waiting_records() {
+            cut_short.push(CutShort::Records);
+        }
         let summary = RunSummary {
             history,
             cut_short,

@@ -231,7 +231,14 @@ fn a_limit_below_a_wait_that_was_not_late_is_not_tested() {
     let scenario = text("below-threshold");
     for threshold in ["1s", "18446744073709ms"] {
         let got = replay(&scenario, &format!("--set outage.threshold={threshold}")).code(3);
-        assert_eq!(unwrapped(&got.out).matches("lower outage.threshold").count(), 2, "{}", got.shown());
+        assert_eq!(
+            unwrapped(&got.out)
+                .matches("lower outage.threshold")
+                .count(),
+            2,
+            "{}",
+            got.shown()
+        );
     }
     replay(&scenario, "--set outage.threshold=100ms").code(1);
     replay(&scenario, "--set fault.f.for=100ms").code(0);

@@ -101,19 +101,24 @@ fn the_locks_of_a_share_group_have_time_to_expire() {
 
 #[test]
 fn an_allowed_invariant_excuses_only_the_change_that_violated_it() {
-    run("replay allowed-invariant-before-shrink.toml --strict").code(3).out_has(CUT_SHORT);
+    run("replay allowed-invariant-before-shrink.toml --strict")
+        .code(3)
+        .out_has(CUT_SHORT);
     run("replay two-dead.toml --strict --duration 12s --allow i1 --set topic.t.replicas=[1,2] --set min.insync.replicas=1").code(0);
 }
 
 #[test]
 fn a_reader_that_never_finds_its_position_has_not_caught_up() {
-    run("replay group-never-joins.toml --strict").code(3).out_has("share group h did not catch up");
+    run("replay group-never-joins.toml --strict")
+        .code(3)
+        .out_has("share group h did not catch up");
     run("replay consumer-never-joins.toml --strict").out_has("consumer d did not catch up");
 }
 
 #[test]
 fn records_that_outlast_the_limit_cut_a_run_short() {
-    run("replay healthy.toml --set producer.p.linger.ms=4000000").out_has("records were still waiting");
+    run("replay healthy.toml --set producer.p.linger.ms=4000000")
+        .out_has("records were still waiting");
 }
 
 #[test]

@@ -320,6 +320,7 @@ pub(crate) fn summary() -> RunSummary {
             ..Findings::default()
         },
         exercised: Exercised {
+            has_throttle: false,
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,

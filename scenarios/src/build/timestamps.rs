@@ -1,6 +1,7 @@
 //! The timestamp policy of each topic, from the profile, `[settings]` and `[[topic]]`.
 
 use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::cluster::metric::{Component, Metric};
 use isrlab_sim::cluster::spec::TopicSpec;
 use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
@@ -41,6 +42,18 @@ fn are_simulated(blueprint: &Blueprint, settings: &Settings) -> bool {
         })
 }
 
+/// Whether an expectation reads a metric that only a run with timestamps has.
+fn are_measured(Blueprint { file, .. }: &Blueprint) -> bool {
+    let conditions = file
+        .expectations
+        .iter()
+        .flat_map(|it| it.holds.iter().chain(&it.given));
+    let names = conditions.flat_map(|it| it.split(|c: char| !c.is_alphanumeric() && c != '_'));
+    names
+        .filter_map(Metric::find)
+        .any(|metric| metric.needs == Component::Timestamps)
+}
+
 /// Whether retention may delete mirrored records, which keep the timestamps of their source.
 fn can_copies_expire(Blueprint { file, .. }: &Blueprint, cluster: &ClusterSettings) -> bool {
     let mut limits = file.topics.iter().filter_map(|it| retention(it, cluster));
@@ -57,7 +70,10 @@ pub(super) fn topics_under(
     profile: &Profile,
 ) -> Result<Vec<TopicSpec>, Problem> {
     let mut topics = blueprint.topics.clone();
-    if !are_simulated(blueprint, settings) && !can_copies_expire(blueprint, cluster) {
+    if !are_simulated(blueprint, settings)
+        && !are_measured(blueprint)
+        && !can_copies_expire(blueprint, cluster)
+    {
         return Ok(topics);
     }
     let Blueprint { file, root, .. } = blueprint;

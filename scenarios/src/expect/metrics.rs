@@ -84,14 +84,26 @@ impl Condition<RunQuantity> {
         truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
 
-    /// Whether it limits a metric to less than a wait that the metric ignores. A limit of 0 only
-    /// says that the metric counted nothing.
+    /// Whether a period that a metric ignores would make it false, although a shorter one would not.
+    /// So a limit of 0 only says that the metric counted nothing.
     fn is_too_fine(&self, metric: &Metric, summary: &RunSummary) -> bool {
-        let (_, limit_ms) = limits(&self.expression, metric.id);
-        match metric.reading(summary) {
-            Some(Reading::Observed { ignored_ns, .. }) => 0.0 < limit_ms && limit_ms < ignored_ns as f64 / 1e6,
-            _ => false,
-        }
+        let Some(Reading::Observed {
+            value, ignored_ns, ..
+        }) = metric.reading(summary)
+        else {
+            return false;
+        };
+        let holds_with = |period_ns: u64| {
+            let read = |it: &Metric, summary: &_| {
+                if it.id == metric.id {
+                    Interval::exactly(scaled(value).max(period_ns.into()))
+                } else {
+                    counted(it, summary)
+                }
+            };
+            truth(&self.expression, summary, read) == Interval::TRUE
+        };
+        holds_with(1) && !holds_with(ignored_ns)
     }
 
     pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
@@ -100,8 +112,11 @@ impl Condition<RunQuantity> {
         if self.is_false(summary) {
             let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
             failure(&values, self.failed_clause(fails))
-} else if metrics.iter().any(|it| self.is_too_fine(it, summary)) {
-(Status::NotTested, format!("{values}, but {}", Outages::BELOW_THRESHOLD))
+        } else if metrics.iter().any(|it| self.is_too_fine(it, summary)) {
+            (
+                Status::NotTested,
+                format!("{values}, but {}", Outages::BELOW_THRESHOLD),
+            )
         } else if self.is_certain(summary) {
             (Status::Held, values)
         } else if truth(&self.expression, summary, range) == Interval::TRUE {
@@ -172,9 +187,12 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
 fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
     match (metric.unmet_premise(summary), metric.reading(summary)) {
         (Some(_), _) => Interval::UNKNOWN,
-        (_, Some(Reading::Observed { value, with_missed, .. })) => {
-            Interval(scaled(value), scaled(with_missed))
-        }
+        (
+            _,
+            Some(Reading::Observed {
+                value, with_missed, ..
+            }),
+        ) => Interval(scaled(value), scaled(with_missed)),
         _ => range(metric, summary),
     }
 }

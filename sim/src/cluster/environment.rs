@@ -13,6 +13,7 @@ use super::reader_event::{
     MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use super::summary::ProducerCount;
+use super::summary::TimestampStats;
 use super::timestamps::Timestamps;
 use super::view::{LatestLeader, View};
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
@@ -292,10 +293,21 @@ impl NodeEffects<'_> {
                     partition,
                     early,
                     late,
+                    due,
+                    has_checked,
                 },
                 Some(timestamps),
             ) => {
-                timestamps.count_retention(partition.index(), early, late, &mut monitor.stats);
+                let stats = TimestampStats {
+                    deleted_early: early,
+                    kept_late: late,
+                    records_due: due,
+                    retention_checks: has_checked.into(),
+                    ..TimestampStats::default()
+                };
+                monitor
+                    .stats
+                    .add_timestamps(timestamps.topic_of(partition.index()), None, &stats);
             }
             (node::Event::Process(_, BrokerChangeKind::Started), _) => {
                 for (connection, reset) in self.machine().resets.take().unwrap_or_default() {

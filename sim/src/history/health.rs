@@ -38,6 +38,8 @@ pub struct Health {
     counted_until: SimTime,
     /// The number of partitions that are under-replicated, offline or under `min.insync.replicas`.
     pub unhealthy: u32,
+    /// Those that lack a leader or a replica. The others have wrong settings, which time does not heal.
+    failing: u32,
     /// When all partitions last became healthy.
     healed_at: SimTime,
     /// The number of partitions with a replica that is out of sync.
@@ -87,11 +89,14 @@ impl Health {
         } else if old.is_out_of_sync() {
             self.synced_at = at;
         }
-        let before = self.unhealthy;
         update(&mut self.unhealthy, |status| {
             status.missing_replicas > 0 || status.is_offline || status.is_under_min_isr
         });
-        if before > 0 && self.unhealthy == 0 {
+        let before = self.failing;
+        update(&mut self.failing, |status| {
+            status.missing_replicas > 0 || status.is_offline
+        });
+        if before > 0 && self.failing == 0 {
             self.healed_at = at;
         }
     }
@@ -104,6 +109,6 @@ impl Health {
 
     /// Returns the time from `since` until all partitions stayed healthy; `None` if one is not.
     pub(super) fn time_to_heal(&self, since: SimTime) -> Option<SimDuration> {
-        (self.unhealthy == 0).then(|| self.healed_at.max(since) - since)
+        (self.failing == 0).then(|| self.healed_at.max(since) - since)
     }
 }

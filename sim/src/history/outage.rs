@@ -146,13 +146,14 @@ pub struct Outages {
     pub is_measured: bool,
     /// Some of the valid records were not those of a mirror.
     pub has_application_records: bool,
-    /// The longest wait that was not late, and so caused no outage.
+    /// The longest wait beyond `linger.ms` that was not late, and so caused no outage.
     pub on_time_max: SimDuration,
 }
 
 impl Outages {
     /// The reason why a limit is not tested, if it is above 0 and below [`Self::on_time_max`].
-    pub const BELOW_THRESHOLD: &str = "a longer wait counted as no outage; lower outage.threshold";
+    pub const BELOW_THRESHOLD: &str =
+        "a period above the limit was too short to count; for outages, lower outage.threshold";
 
     /// The reason why a limit is not tested, if it holds but [`Self::with_missed`] exceeds it.
     pub const MISSED: &str =

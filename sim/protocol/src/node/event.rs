@@ -163,6 +163,10 @@ pub enum Event<'a> {
         early: u64,
         /// The number of records that have become due, and that it keeps.
         late: u64,
+        /// The number of records that have become due, kept or not.
+        due: u64,
+        /// Whether it has checked a log with records. Otherwise a new leader reports earlier deletions, or the log is empty.
+        has_checked: bool,
     },
     /// A log was emptied without a truncation.
     Deleted {

@@ -11,7 +11,7 @@ use std::fmt;
 pub use table::{METRICS, MetricId};
 
 use crate::cluster::spec::ClusterSpec;
-use crate::cluster::summary::{Forecast, ReadAt, RunSummary};
+use crate::cluster::summary::{Forecast, LimitKind, ReadAt, RunSummary};
 
 /// The unit of a [`Metric`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -164,13 +164,54 @@ impl Premise {
         sentence: "a leader stored a batch with timestamps",
         holds: |summary| summary.timestamps.batches_accepted > 0,
     };
-    /// A run with correct clocks and units does not track timestamps, and its retention is on time.
-    const RETAINED: Premise = Premise {
+    const APPEND_TIME_STORED: Premise = Premise {
+        sentence: "a leader stored a LogAppendTime",
+        holds: |summary| summary.timestamps.records_overwritten > 0,
+    };
+    const RETENTION_CHECKED: Premise = Premise {
+        sentence: "retention checked a log with records",
+        holds: |summary| summary.timestamps.retention_checks > 0,
+    };
+    const RETENTION_DUE: Premise = Premise {
+        sentence: "a record became due for deletion",
+        holds: |summary| summary.timestamps.records_due > 0,
+    };
+    const HAD_RECORDS: Premise = Premise {
+        sentence: "a log had a record",
+        holds: |summary| summary.records_appended + summary.history.records.stored > 0,
+    };
+    const REPLICATED: Premise = Premise {
+        sentence: "a log had a record, and a leader handled a fetch",
+        holds: |summary| (Premise::HAD_RECORDS.holds)(summary) && summary.fetches > 0,
+    };
+    const NETWORK_LIMITED: Premise = Premise {
+        sentence: "a network card or a link between racks had a limited bandwidth",
+        holds: |summary| summary.resources_of(LimitKind::Network).next().is_some(),
+    };
+    const DISK_LIMITED: Premise = Premise {
+        sentence: "a disk had a limited throughput",
+        holds: |summary| summary.resources_of(LimitKind::Disk).next().is_some(),
+    };
+    const LIMITED: Premise = Premise {
+        sentence: "a resource had a limit",
+        holds: |summary| !summary.resources.is_empty(),
+    };
+    const THROTTLED: Premise = Premise {
+        sentence: "a replica was throttled, and a leader handled a fetch",
+        holds: |summary| summary.exercised.has_throttle && summary.fetches > 0,
+    };
+    const MIRROR_LOADED: Premise = Premise {
+        sentence: "a mirror had a record to copy",
+        holds: |summary| summary.lag.mirrors().any(|it| it.backlog.had_records()),
+    };
+    const GROUP_LOADED: Premise = Premise {
+        sentence: "a share group had a record to process",
         holds: |summary| {
-            summary.timestamps.batches_accepted > 0
-                || (summary.topic_timestamps.is_empty() && summary.records_appended > 0)
+            summary
+                .lag
+                .share_groups()
+                .any(|it| it.backlog.had_records())
         },
-        ..Premise::APPENDED
     };
     const MIRRORED: Premise = Premise {
         sentence: "the lag of a mirror was checked",
@@ -200,13 +241,13 @@ impl Premise {
 pub enum Reading {
     /// Tables and expectations use the same value.
     Exact(MetricValue),
-    /// A result of the records' waits. A limit between the two values is not tested.
+    /// A result that can miss some periods. A limit between the two values is not tested.
     Observed {
         /// The value in tables.
         value: MetricValue,
         /// The value if the load had missed no [impaired](crate::history::Outages::impaired) period.
         with_missed: MetricValue,
-        /// The longest wait that the value ignores. A limit above 0 and below this is not tested either.
+        /// The longest period that the value ignores. A limit above 0 and below this is not tested either.
         ignored_ns: u64,
     },
     /// The time until an event that never happened. It exceeds every upper limit, and tables have no value.

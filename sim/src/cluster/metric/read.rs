@@ -28,7 +28,17 @@ pub(super) fn millis(value: TimeMs) -> Option<Reading> {
 fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) -> Option<Reading> {
     let [value, with_missed] =
         [value, value.max(with_missed)].map(|it| MetricValue::Nanos(it.as_nanos()));
-    Some(Reading::Observed { value, with_missed, ignored_ns: ignored.as_nanos() })
+    Some(Reading::Observed {
+        value,
+        with_missed,
+        ignored_ns: ignored.as_nanos(),
+    })
+}
+
+/// A time that counts only periods above a threshold. `longest_ns` is the longest period, counted or not.
+pub(super) fn above_threshold(value_ns: u64, longest_ns: u64) -> Option<Reading> {
+    let value = SimDuration::from_nanos(value_ns);
+    observed(value, value, SimDuration::from_nanos(longest_ns))
 }
 
 pub(super) fn outages(
@@ -36,12 +46,20 @@ pub(super) fn outages(
     measure: fn(&Timelines) -> SimDuration,
 ) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(measure(&outages.observed), measure(&outages.with_missed()), outages.on_time_max)
+    observed(
+        measure(&outages.observed),
+        measure(&outages.with_missed()),
+        outages.on_time_max,
+    )
 }
 
 pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     let outages = &summary.history.outages;
-    observed(outages.wait_max, outages.impaired.longest(), SimDuration::ZERO)
+    observed(
+        outages.wait_max,
+        outages.impaired.longest(),
+        SimDuration::ZERO,
+    )
 }
 
 /// A record could have been slower by the impaired time in which none was waiting.
@@ -51,7 +69,11 @@ pub(super) fn longest_latency(summary: &RunSummary) -> Option<Reading> {
     match latency(summary, |it| it.max_ns)? {
         Reading::Exact(MetricValue::Nanos(nanos)) if missed > outages.threshold => {
             let value = SimDuration::from_nanos(nanos);
-            observed(value, outages.impaired.longest().min(value + missed), SimDuration::ZERO)
+            observed(
+                value,
+                outages.impaired.longest().min(value + missed),
+                SimDuration::ZERO,
+            )
         }
         other => Some(other),
     }
@@ -64,7 +86,7 @@ pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
     Some(Reading::Observed {
         value: MetricValue::Count(late),
         with_missed: MetricValue::Count(late.max(was_impaired.into())),
-ignored_ns: 0,
+        ignored_ns: 0,
     })
 }
 
@@ -113,7 +135,14 @@ pub(super) fn signed(value: i64) -> Option<Reading> {
 pub(super) fn longest(summary: &RunSummary, is_counted: fn(LimitKind) -> bool) -> Option<Reading> {
     let bottlenecks = summary.bottlenecks();
     let first = bottlenecks.iter().find(|it| is_counted(it.kind));
-    nanos(first.map_or(0, |it| it.time.as_nanos()))
+    let resources = summary
+        .resources
+        .iter()
+        .filter(|it| is_counted(LimitKind::of(&it.resource)));
+    above_threshold(
+        first.map_or(0, |it| it.time.as_nanos()),
+        resources.map(|it| it.full_ns).max().unwrap_or(0),
+    )
 }
 
 pub(super) fn estimate(summary: &RunSummary) -> Option<Reading> {

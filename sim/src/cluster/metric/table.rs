@@ -102,25 +102,25 @@ metrics! {
     BrokersFenced, "brokers_fenced", None, Count, Mean, EndOfLoad, Controller, Unobserved, RAN,
         |s| count(s.brokers_fenced),
         "Times the controller fenced a broker, also for a shutdown.";
-    RecordsTruncated, "records_truncated", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
+    RecordsTruncated, "records_truncated", None, Count, Mean, Settled, Brokers, Unobserved, HAD_RECORDS,
         |s| count(s.records_truncated),
         "Records that a replica truncated to follow a new leader, or lost with its disk.";
-    RecordsTruncatedBelowHw, "records_truncated_below_hw", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
+    RecordsTruncatedBelowHw, "records_truncated_below_hw", None, Count, Mean, Settled, Brokers, Unobserved, HAD_RECORDS,
         |s| count(s.records_truncated_below_hw),
         "Truncated records that were below the replica's own high watermark.";
-    RecordsDiverged, "records_diverged", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
+    RecordsDiverged, "records_diverged", None, Count, Mean, Settled, Brokers, Unobserved, HAD_RECORDS,
         |s| count(s.history.records.diverged),
         "Records that a replica did not truncate although its new leader had other records at their offsets.";
     HwStalls, "hw_stalls", None, Count, Mean, Settled, Brokers, Unobserved, APPENDED,
         |s| count(s.hw_stalls),
         "Times the high watermark stalled: it was below the log end and did not advance for more than a second.";
     HwStalledMs, "hw_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, APPENDED,
-        |s| nanos(s.hw_stalled_ns),
+        |s| above_threshold(s.hw_stalled_ns, s.hw_pause_max_ns),
         "Total time in which a high watermark was stalled, counted from its last advance.";
     HwStalledMsMax, "hw_stalled_ms_max", None, Milliseconds, Max, Settled, Brokers, Unobserved, APPENDED,
-        |s| nanos(s.hw_stall_max_ns),
+        |s| above_threshold(s.hw_stall_max_ns, s.hw_pause_max_ns),
         "Longest stall of a high watermark.";
-    LagMessagesMax, "lag_messages_max", Some("MaxLag (records)"), Count, Max, EndOfLoad, Brokers, Unobserved, FETCHED,
+    LagMessagesMax, "lag_messages_max", Some("MaxLag (records)"), Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
         |s| signed(s.lag_messages_max),
         "Most records of a leader's log that a follower lacked. Unlike Kafka's `MaxLag`, it also grows while the follower is down.";
     Requests, "requests", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
@@ -201,10 +201,10 @@ metrics! {
     BytesAppendedPerS, "bytes_appended_per_s", None, PerSecond, Mean, EndOfLoad, Brokers, Unobserved, REQUESTED,
         |s| per_second(s.bytes_appended, s),
         "Bytes appended by leaders, per second of the load (`BytesInPerSec`).";
-    ReplicatedBytesPerSMax, "replicated_bytes_per_s_max", None, Count, Max, EndOfLoad, Brokers, Unobserved, FETCHED,
+    ReplicatedBytesPerSMax, "replicated_bytes_per_s_max", None, Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
         |s| count(s.replicated_bytes_per_s_max),
         "Most bytes that one broker copied from leaders in one second.";
-    ThrottledMaxMs, "throttled_max_ms", None, Milliseconds, Max, EndOfLoad, Limits, Unobserved, FETCHED,
+    ThrottledMaxMs, "throttled_max_ms", None, Milliseconds, Max, EndOfLoad, Limits, Unobserved, THROTTLED,
         |s| nanos(s.throttled.iter().map(|usage| usage.limited_ns).max().unwrap_or(0)),
         "Longest total time for which one broker's replication throttle, as a leader or as a follower, held back replicas.";
     Fetches, "fetches", None, Count, Mean, EndOfLoad, Brokers, Unobserved, RAN,
@@ -273,10 +273,10 @@ metrics! {
     TimestampRecordsRejected, "timestamp_records_rejected", Some("timestamps rejected"), Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
         |s| count(s.timestamps.records_rejected),
         "Records in rejected batches, including the valid ones.";
-    TimestampRecordsDeletedEarly, "timestamp_records_deleted_early", Some("deleted early"), Count, Mean, Settled, Timestamps, Unobserved, RETAINED,
+    TimestampRecordsDeletedEarly, "timestamp_records_deleted_early", Some("deleted early"), Count, Mean, Settled, Timestamps, Unobserved, RETENTION_CHECKED,
         |s| count(s.timestamps.deleted_early),
         "Records that retention deleted at an earlier check than with correct clocks and units.";
-    TimestampRecordsKeptLate, "timestamp_records_kept_late", Some("kept late"), Count, Mean, Settled, Timestamps, Unobserved, RETAINED,
+    TimestampRecordsKeptLate, "timestamp_records_kept_late", Some("kept late"), Count, Mean, Settled, Timestamps, Unobserved, RETENTION_DUE,
         |s| count(s.timestamps.kept_late),
         "Records that outlived the retention check that would have deleted them with correct clocks and units.";
     TimestampRecordsBack, "timestamp_records_back", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
@@ -291,10 +291,10 @@ metrics! {
     TimestampBehindMsMax, "timestamp_behind_ms_max", Some("stored most behind"), Milliseconds, Max, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
         |s| millis(s.timestamps.behind_max_ms),
         "Largest amount by which a stored timestamp was earlier than the creation of its record.";
-    LogAppendTimeBackInEpoch, "log_append_time_back_in_epoch", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
+    LogAppendTimeBackInEpoch, "log_append_time_back_in_epoch", None, Count, Mean, Settled, Timestamps, Unobserved, APPEND_TIME_STORED,
         |s| count(s.timestamps.append_time_back_in_epoch),
         "Batches with an earlier LogAppendTime than the batch before, both from the same leader epoch.";
-    LogAppendTimeBackAcrossEpochs, "log_append_time_back_across_epochs", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_STORED,
+    LogAppendTimeBackAcrossEpochs, "log_append_time_back_across_epochs", None, Count, Mean, Settled, Timestamps, Unobserved, APPEND_TIME_STORED,
         |s| count(s.timestamps.append_time_back_across_epochs),
         "Batches with an earlier LogAppendTime than the batch before, with an election between the two.";
     RecoveryEstimateMs, "recovery_estimate_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
@@ -303,25 +303,25 @@ metrics! {
     RecoveryNever, "recovery_never", Some("never in sync"), Count, Mean, EndOfLoad, Brokers, Unobserved, FORECAST,
         |s| count((s.catch_up.forecast == Forecast::Never).into()),
         "Whether replicas will never catch up: 1 if their backlog did not fall at the end of the load, else 0.";
-    CatchUpBytesLast, "catch_up_bytes_last", Some("behind at the end"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, RAN,
+    CatchUpBytesLast, "catch_up_bytes_last", Some("behind at the end"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |s| count(s.catch_up.bytes),
         "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy.";
-    CatchUpBytesMax, "catch_up_bytes_max", None, Bytes, Max, EndOfLoad, Brokers, Unobserved, RAN,
+    CatchUpBytesMax, "catch_up_bytes_max", None, Bytes, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |s| count(s.catch_up.bytes_max),
-        "Largest backlog of replicas outside their ISRs. It is read 128 times in a run.";
-    ResourceFullMsMax, "resource_full_ms_max", None, Milliseconds, Max, EndOfLoad, Brokers, Unobserved, RAN,
+        "Largest backlog of replicas outside their ISRs. It is read 128 times in a run, and when replicas begin to catch up.";
+    ResourceFullMsMax, "resource_full_ms_max", None, Milliseconds, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |s| longest(s, |kind| kind != Throttle),
         "Longest total time for which one network card, link between racks, disk or socket buffer was saturated. Less than 2 s counts as 0, also in the next three metrics.";
-    NetworkFullMsMax, "network_full_ms_max", Some("network full"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, RAN,
+    NetworkFullMsMax, "network_full_ms_max", Some("network full"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, NETWORK_LIMITED,
         |s| longest(s, |kind| kind == Network),
         "Longest total time for which one network card or link between racks was full.";
-    DiskFullMsMax, "disk_full_ms_max", Some("disk saturated"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, RAN,
+    DiskFullMsMax, "disk_full_ms_max", Some("disk saturated"), Milliseconds, Max, EndOfLoad, Limits, Unobserved, DISK_LIMITED,
         |s| longest(s, |kind| kind == Disk),
         "Longest total time for which one disk was saturated.";
-    SocketBufferFullMsMax, "socket_buffer_full_ms_max", Some("socket buffer full"), Milliseconds, Max, EndOfLoad, Brokers, Unobserved, RAN,
+    SocketBufferFullMsMax, "socket_buffer_full_ms_max", Some("socket buffer full"), Milliseconds, Max, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |s| longest(s, |kind| kind == SocketBuffer),
         "Longest total time for which one socket buffer limited its connection.";
-    UtilisationPercentMax, "utilisation_percent_max", None, Count, Max, EndOfLoad, Limits, Unobserved, RAN,
+    UtilisationPercentMax, "utilisation_percent_max", None, Count, Max, EndOfLoad, Limits, Unobserved, LIMITED,
         peak_percent,
         "Peak utilisation of any resource, in percent.";
     MirrorLagJiraLast, "mirror_lag_jira_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
@@ -404,10 +404,10 @@ metrics! {
         |s| count(s.lag.rule(LagRule::Flushed.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagFlushedQuietRiseMax, "mirror_lag_flushed_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| signed(s.lag.rule(LagRule::Flushed.name()).rises.max), LAG_QUIET_RISE_MAX;
-    MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRRORED,
+    MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.history.mirrors.duplicated),
         "Records that mirrors appended to their targets again, after a retry or a crash.";
-    MirrorRecordsSkipped, "mirror_records_skipped", Some("not mirrored"), Count, Mean, Settled, Mirrors, Unobserved, MIRRORED,
+    MirrorRecordsSkipped, "mirror_records_skipped", Some("not mirrored"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.history.mirrors.skipped),
         "Records of a source that a mirror passed and never copied.";
     ShareLagLast, "share_lag_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
@@ -426,56 +426,56 @@ metrics! {
         |s| count(s.lag.rule(SHARE_RULE).rises.count), LAG_QUIET_RISES;
     ShareLagQuietRiseMax, "share_lag_quiet_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |s| signed(s.lag.rule(SHARE_RULE).rises.max), LAG_QUIET_RISE_MAX;
-    ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, SHARED,
+    ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.groups.acknowledged),
         "Records that members of share groups have accepted or rejected.";
-    ShareWrites, "share_writes", None, Count, Mean, Settled, ShareGroups, Unobserved, SHARED,
+    ShareWrites, "share_writes", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.groups.writes),
         "Writes to the share coordinator that share-partition leaders sent.";
-    ShareWritesFailed, "share_writes_failed", None, Count, Mean, Settled, ShareGroups, Unobserved, SHARED,
+    ShareWritesFailed, "share_writes_failed", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.groups.writes_failed),
         "Writes to the share coordinator that failed, or whose response was lost, because of a fault.";
-    ShareWritesLate, "share_writes_late", None, Count, Mean, Settled, ShareGroups, Unobserved, SHARED,
+    ShareWritesLate, "share_writes_late", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.groups.writes_late),
         "Writes to the share coordinator that were delayed by a fault.";
-    MirrorBacklogLast, "mirror_backlog_last", Some("final mirror backlog"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorBacklogLast, "mirror_backlog_last", Some("final mirror backlog"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| signed(s.lag.mirrors().map(|it| it.backlog.records).sum()), BACKLOG_LAST;
-    MirrorBacklogMax, "mirror_backlog_max", Some("peak mirror backlog"), Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorBacklogMax, "mirror_backlog_max", Some("peak mirror backlog"), Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| peak(s.lag.mirrors().map(|it| &it.backlog)), BACKLOG_MAX;
-    MirrorBacklogGrowthPerS, "mirror_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorBacklogGrowthPerS, "mirror_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| total_rate(s.lag.mirrors().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
-    MirrorBacklogGoneMs, "mirror_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorBacklogGoneMs, "mirror_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| gone(s.lag.mirrors()).or(never(s, SimTime::ZERO)), BACKLOG_GONE_MS;
-    MirrorThroughputPerS, "mirror_throughput_per_s", Some("mirrored per s"), PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorThroughputPerS, "mirror_throughput_per_s", Some("mirrored per s"), PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| total_rate(s.lag.mirrors().map(|it| it.backlog.throughput_per_s())), THROUGHPUT_PER_S;
-    MirrorPartitionBacklogMax, "mirror_partition_backlog_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorPartitionBacklogMax, "mirror_partition_backlog_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| peak(partitions(s.lag.mirrors())), PARTITION_BACKLOG_MAX;
-    MirrorPartitionsBehind, "mirror_partitions_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorPartitionsBehind, "mirror_partitions_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(partitions(s.lag.mirrors()).filter(|it| it.outlook().is_behind()).count() as u64), PARTITIONS_BEHIND;
-    ShareBacklogLast, "share_backlog_last", Some("final share backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    ShareBacklogLast, "share_backlog_last", Some("final share backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(|it| it.backlog.records).sum()), BACKLOG_LAST;
-    ShareBacklogMax, "share_backlog_max", Some("peak share backlog"), Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    ShareBacklogMax, "share_backlog_max", Some("peak share backlog"), Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| peak(s.lag.share_groups().map(|it| &it.backlog)), BACKLOG_MAX;
-    ShareBacklogGrowthPerS, "share_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    ShareBacklogGrowthPerS, "share_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| total_rate(s.lag.share_groups().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
-    ShareBacklogGoneMs, "share_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    ShareBacklogGoneMs, "share_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| gone(s.lag.share_groups()).or(never(s, SimTime::ZERO)), BACKLOG_GONE_MS;
-    ShareThroughputPerS, "share_throughput_per_s", Some("processed per s"), PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    ShareThroughputPerS, "share_throughput_per_s", Some("processed per s"), PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| total_rate(s.lag.share_groups().map(|it| it.backlog.throughput_per_s())), THROUGHPUT_PER_S;
-    SharePartitionBacklogMax, "share_partition_backlog_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    SharePartitionBacklogMax, "share_partition_backlog_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| peak(partitions(s.lag.share_groups())), PARTITION_BACKLOG_MAX;
-    SharePartitionsBehind, "share_partitions_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    SharePartitionsBehind, "share_partitions_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(partitions(s.lag.share_groups()).filter(|it| it.outlook().is_behind()).count() as u64), PARTITIONS_BEHIND;
-    MirrorTasksFailed, "mirror_tasks_failed", Some("mirror tasks failed"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorTasksFailed, "mirror_tasks_failed", Some("mirror tasks failed"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.lag.mirrors().map(|it| tasks(it, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end.";
-    MirrorTasksBehind, "mirror_tasks_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+    MirrorTasksBehind, "mirror_tasks_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.lag.mirrors().map(tasks_behind).sum()),
         "Tasks of mirrors that are behind at the end, or have failed.";
-    ShareGroupsBehind, "share_groups_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+    ShareGroupsBehind, "share_groups_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.share_groups().filter(|it| it.outlook().is_behind()).count() as u64),
         "Share groups that are behind at the end.";
-    ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, SHARED,
+    ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(ReaderSummary::dropped).sum()),
         "Records that share groups passed and never processed.";
     LagRecordsUnread, "lag_records_unread", Some("without a mirror"), Count, Mean, EndOfLoad, Readers, Unobserved, LAG,

@@ -22,6 +22,13 @@ pub(super) struct BacklogReadings {
 }
 
 impl BacklogReadings {
+    /// A replica outside the ISR fetches. If that begins a trend, the backlog may be at its peak.
+    pub(super) fn on_catching_up(&mut self, now: SimTime) {
+        if self.readings.buckets().is_empty() {
+            self.due = now;
+        }
+    }
+
     pub(crate) fn new(duration: SimDuration) -> Self {
         BacklogReadings {
             interval: (duration / READINGS).max(SimDuration::from_millis(1)),

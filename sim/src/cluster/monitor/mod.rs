@@ -411,6 +411,9 @@ impl Monitor {
                             < self.min_insync_replicas(out.config, partition);
                     let is_behind = offset < log.high_watermark.max(state.epoch_start_offset())
                         || (needs_log_end && offset < log.log_end_offset);
+                    if is_behind {
+                        self.backlog.on_catching_up(now);
+                    }
                     out.emit(Evidence::FetchedOutsideIsr {
                         partition: partition.0,
                         is_behind,

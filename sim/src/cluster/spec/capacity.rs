@@ -62,10 +62,12 @@ impl ClusterSpec {
 
     /// Whether it has shared limits, or replicas that a throttle applies to.
     pub fn has_limits(&self) -> bool {
-        self.has_shared_limits()
-            || self
-                .brokers
-                .iter()
-                .any(|it| !it.throttled_replicas.is_empty())
+        self.has_shared_limits() || self.has_throttle()
+    }
+
+    pub(crate) fn has_throttle(&self) -> bool {
+        self.brokers
+            .iter()
+            .any(|it| !it.throttled_replicas.is_empty())
     }
 }

@@ -111,6 +111,11 @@ pub struct Backlog {
 }
 
 impl Backlog {
+    /// Whether the reader ever had a record to process.
+    pub(crate) fn had_records(&self) -> bool {
+        self.records_max > 0 || self.processed > 0
+    }
+
     /// Adds the sample of a partition.
     pub(super) fn record(&mut self, at: SimTime, sample: &LagSample<'_>, cycle: SimDuration) {
         let copied = sample.processed as Offset;

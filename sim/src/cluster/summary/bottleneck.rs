@@ -22,6 +22,16 @@ pub enum LimitKind {
     Throttle,
 }
 
+impl LimitKind {
+    pub(crate) fn of(resource: &Resource) -> Self {
+        match resource {
+            Resource::Disk(_) => LimitKind::Disk,
+            Resource::SocketBuffer { .. } => LimitKind::SocketBuffer,
+            _ => LimitKind::Network,
+        }
+    }
+}
+
 /// A resource that was full, or a throttle that held back replicas, for at least 2 s in all.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Bottleneck {
@@ -39,16 +49,13 @@ impl RunSummary {
     /// Returns the bottlenecks, the longest first.
     pub fn bottlenecks(&self) -> Vec<Bottleneck> {
         let resources = self.full_resources().map(|usage| {
-            let (kind, setting) = match usage.resource {
-                Resource::Disk(_) => (LimitKind::Disk, None),
-                Resource::SocketBuffer { settings, .. } => {
-                    (LimitKind::SocketBuffer, Some(settings.join(" and ")))
-                }
-                _ => (LimitKind::Network, None),
+            let setting = match usage.resource {
+                Resource::SocketBuffer { settings, .. } => Some(settings.join(" and ")),
+                _ => None,
             };
             Bottleneck {
                 name: usage.resource.to_string(),
-                kind,
+                kind: LimitKind::of(&usage.resource),
                 time: SimDuration::from_nanos(usage.full_ns),
                 setting,
             }
@@ -63,6 +70,12 @@ impl RunSummary {
         let mut all: Vec<_> = resources.chain(throttles).collect();
         all.sort_by_key(|bottleneck| Reverse(bottleneck.time));
         all
+    }
+
+    pub(crate) fn resources_of(&self, kind: LimitKind) -> impl Iterator<Item = &ResourceUsage> {
+        self.resources
+            .iter()
+            .filter(move |it| LimitKind::of(&it.resource) == kind)
     }
 
     pub(crate) fn full_resources(&self) -> impl Iterator<Item = &ResourceUsage> {

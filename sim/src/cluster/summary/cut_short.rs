@@ -37,7 +37,8 @@ impl CutShort {
             | CutShort::Reassignment(partition)
             | CutShort::Outage(partition)
             | CutShort::NoLeader(partition) => Some(partition),
-            CutShort::Records | CutShort::Operation(_)
+            CutShort::Records
+            | CutShort::Operation(_)
             | CutShort::Backlog(_)
             | CutShort::SilentBroker(_)
             | CutShort::Shutdown(_) => None,

@@ -86,6 +86,8 @@ pub struct RunSummary {
     pub hw_stalled_ns: u64,
     /// The longest such stall, nanoseconds.
     pub hw_stall_max_ns: u64,
+    /// The same, but including the times of up to a second.
+    pub hw_pause_max_ns: u64,
     /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
     /// Requests that producers created.
@@ -198,6 +200,10 @@ pub struct TimestampStats {
     pub deleted_early: u64,
     /// Records that it kept for longer.
     pub kept_late: u64,
+    /// Retention checks of a leader's log that had records.
+    pub retention_checks: u64,
+    /// Records that retention would have deleted with correct clocks and units.
+    pub records_due: u64,
     /// Records with an earlier timestamp than a record before them in the log.
     pub records_back: u64,
     /// The largest such step back.
@@ -251,6 +257,8 @@ impl TimestampStats {
         self.records_accepted += other.records_accepted;
         self.deleted_early += other.deleted_early;
         self.kept_late += other.kept_late;
+        self.retention_checks += other.retention_checks;
+        self.records_due += other.records_due;
         self.records_overwritten += other.records_overwritten;
         self.sent_ahead_max_ms = self.sent_ahead_max_ms.max(other.sent_ahead_max_ms);
         self.sent_behind_max_ms = self.sent_behind_max_ms.max(other.sent_behind_max_ms);
@@ -318,6 +326,8 @@ pub struct Exercised {
     pub isr_checks: u64,
     /// Fetches by a replica outside the ISR.
     pub join_attempts: u64,
+    /// Whether a replication throttle lists any replica.
+    pub has_throttle: bool,
 }
 
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records

@@ -11,7 +11,7 @@ use crate::cluster::clock::ClockSpec;
 use crate::cluster::monitor::Monitor;
 use crate::cluster::observer::{BatchOutcome, Event, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
-use crate::cluster::summary::{RunSummary, TimestampStats};
+use crate::cluster::summary::TimestampStats;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::Stream;
 use crate::properties::Property;
@@ -135,19 +135,8 @@ impl Timestamps {
         })
     }
 
-    pub(crate) fn count_retention(
-        &self,
-        partition: usize,
-        early: u64,
-        late: u64,
-        summary: &mut RunSummary,
-    ) {
-        let stats = TimestampStats {
-            deleted_early: early,
-            kept_late: late,
-            ..TimestampStats::default()
-        };
-        summary.add_timestamps(self.partitions[partition].topic, None, &stats);
+    pub(crate) fn topic_of(&self, partition: usize) -> usize {
+        self.partitions[partition].topic
     }
 
     /// A leader of the partition is elected whose log ends at `end_offset`.

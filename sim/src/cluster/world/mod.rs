@@ -228,6 +228,7 @@ impl Cluster {
         }
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();
+        summary.exercised.has_throttle = self.spec.has_throttle();
         summary.resources = self.environment.network.usage(now);
         summary.operations = Vec::from_iter(self.operators.values().map(|it| it.summary.clone()));
         summary.exercised.faults = self

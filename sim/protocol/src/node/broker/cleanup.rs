@@ -96,6 +96,8 @@ impl Replica {
                 partition,
                 early,
                 late,
+                due: (due.end - due.start).max(0) as u64,
+                has_checked: checked.is_some() && self.log_start < self.state.high_watermark(),
             });
         }
         if !deleted.is_empty() {

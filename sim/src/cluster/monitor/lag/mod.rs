@@ -286,10 +286,20 @@ impl Monitor {
         readers: &Readers<'_, '_>,
         now: SimTime,
     ) -> Option<String> {
+        // A reader that will begin at the end of the log has no backlog, but it has not caught up either.
+        let lacks_position = |reader, partition| match reader {
+            Reader::Consumer(index) => readers.consumers[index].lacks_position(partition, now),
+            Reader::Share(id) => {
+                spec.lag.share_groups[id.reader].start <= now && (readers.share)(id).starts_at_end
+            }
+            Reader::Mirror(_) => false,
+        };
         let mut partitions = view.partitions().zip(&self.lags.readers);
         let behind = partitions.find_map(|(partition, own)| {
-            own.iter()
-                .find(|&&it| self.lags.backlog(it, partition, view, readers, now) > 0)
+            own.iter().find(|&&it| {
+                self.lags.backlog(it, partition, view, readers, now) > 0
+                    || (lacks_position(it, partition) && !view.committed(partition).is_empty())
+            })
         });
         Some(match *behind? {
             Reader::Consumer(index) => format!("consumer {}", spec.consumers[index].name),

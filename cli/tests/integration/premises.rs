@@ -1,0 +1,45 @@
+//! A limit holds only if the run could have measured a violation. The files are in `tests/gate`.
+
+use crate::gate::{lab, run};
+
+#[test]
+fn no_limit_holds_without_something_to_measure() {
+    for case in [
+        "idle-mirror.toml",
+        "idle-share-group.toml",
+        "no-records.toml",
+        "no-capacity.toml",
+        "no-disk-limit.toml",
+        "no-retention-check.toml --seed 2",
+        "nothing-due.toml --profile kafka-3.5",
+        "no-append-time.toml",
+        "short-stalls.toml",
+        "unknown-offset.toml",
+        "fine-limit-in-arithmetic.toml",
+    ] {
+        let command = format!("isrlab replay {case} --strict --no-files --format json");
+        let results = lab().run_line(&command).code(3).json();
+        for total in results["checks"].as_array().unwrap() {
+            let check = &total["check"];
+            if check["kind"] == "expectation" || check["kind"] == "invariant" {
+                assert_eq!(check["status"], "not-tested", "{case}: {check}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_long_run_does_not_miss_a_short_backlog() {
+    run("replay short-catch-up.toml").code(1);
+}
+
+#[test]
+fn good_clusters_pass() {
+    for case in [
+        "long-linger.toml",
+        "single-replica-below-min-isr.toml --profile kafka-3.5",
+        "correct-clocks.toml",
+    ] {
+        run(&format!("replay {case} --strict")).code(0);
+    }
+}
