@@ -5,6 +5,8 @@ use crate::gate::{lab, run};
 #[test]
 fn no_limit_holds_without_something_to_measure() {
     for case in [
+        "fine-limit-in-premise.toml",
+        "fine-limits-joined.toml",
         "idle-mirror.toml",
         "idle-share-group.toml",
         "no-records.toml",
@@ -42,4 +44,16 @@ fn good_clusters_pass() {
     ] {
         run(&format!("replay {case} --strict")).code(0);
     }
+}
+
+#[test]
+fn a_dead_last_member_is_not_in_sync() {
+    run("replay dead-only-replica.toml --profile kafka-2.8").code(1);
+}
+
+#[test]
+fn a_fault_that_never_ends_and_harms_nothing_has_no_recovery_time() {
+    run("replay decommission.toml")
+        .code(0)
+        .out_has("recovery_after_faults_ms has no value");
 }

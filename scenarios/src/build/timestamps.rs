@@ -2,7 +2,7 @@
 
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::metric::{Component, Metric};
-use isrlab_sim::cluster::spec::TopicSpec;
+use isrlab_sim::cluster::spec::{SETTLING_MAX, TopicSpec};
 use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
 };
@@ -58,7 +58,7 @@ fn are_measured(Blueprint { file, .. }: &Blueprint) -> bool {
 fn can_copies_expire(Blueprint { file, .. }: &Blueprint, cluster: &ClusterSettings) -> bool {
     let mut limits = file.topics.iter().filter_map(|it| retention(it, cluster));
     let oldest = limits.clone().map(|it| it.stored_age).max();
-    let age_max = oldest.unwrap_or_default() + file.duration.0.into();
+    let age_max = oldest.unwrap_or_default() + (file.duration.0 + SETTLING_MAX).into();
     !file.mirrors.is_empty() && limits.any(|it| it.time < age_max)
 }
 

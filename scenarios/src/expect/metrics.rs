@@ -61,7 +61,7 @@ impl Condition<RunQuantity> {
 
     /// Whether the run proves it.
     pub(crate) fn is_certain(&self, summary: &RunSummary) -> bool {
-        truth(&self.expression, summary, proven) == Interval::TRUE
+        truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
     }
 
     /// Whether it is false for the values that count.
@@ -84,26 +84,23 @@ impl Condition<RunQuantity> {
         truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
 
-    /// Whether a period that a metric ignores would make it false, although a shorter one would not.
-    /// So a limit of 0 only says that the metric counted nothing.
-    fn is_too_fine(&self, metric: &Metric, summary: &RunSummary) -> bool {
-        let Some(Reading::Observed {
-            value, ignored_ns, ..
-        }) = metric.reading(summary)
-        else {
-            return false;
-        };
-        let holds_with = |period_ns: u64| {
-            let read = |it: &Metric, summary: &_| {
-                if it.id == metric.id {
-                    Interval::exactly(scaled(value).max(period_ns.into()))
-                } else {
-                    counted(it, summary)
+    /// Whether the periods that its metrics ignore would make it false, although shorter ones would not.
+    /// So a limit of 0 only says that a metric counted nothing.
+    fn is_too_fine(&self, summary: &RunSummary) -> bool {
+        let holds_with = |raised: &[&Metric], period_max_ns: u64| {
+            let read = |metric: &Metric, summary: &_| match metric.reading(summary) {
+                Some(Reading::Observed {
+                    value, ignored_ns, ..
+                }) if raised.iter().any(|it| it.id == metric.id) => {
+                    Interval::exactly(scaled(value).max(ignored_ns.min(period_max_ns).into()))
                 }
+                _ => counted(metric, summary),
             };
             truth(&self.expression, summary, read) == Interval::TRUE
         };
-        holds_with(1) && !holds_with(ignored_ns)
+        let mut limited = self.metrics();
+        limited.retain(|&metric| holds_with(&[metric], 1));
+        holds_with(&limited, 1) && !holds_with(&limited, u64::MAX)
     }
 
     pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
@@ -112,7 +109,7 @@ impl Condition<RunQuantity> {
         if self.is_false(summary) {
             let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
             failure(&values, self.failed_clause(fails))
-        } else if metrics.iter().any(|it| self.is_too_fine(it, summary)) {
+        } else if self.is_too_fine(summary) {
             (
                 Status::NotTested,
                 format!("{values}, but {}", Outages::BELOW_THRESHOLD),

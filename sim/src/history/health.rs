@@ -83,10 +83,12 @@ impl Health {
         });
         update(&mut self.at_min_isr_count, |status| status.is_at_min_isr);
         update(&mut self.counts.offline, |status| status.is_offline);
-        update(&mut self.out_of_sync, Status::is_out_of_sync);
-        if status.is_out_of_sync() {
+        // The last member of an ISR can stay in it while its broker is down.
+        let is_out_of_sync = |status: Status| status.is_out_of_sync() || status.is_offline;
+        update(&mut self.out_of_sync, is_out_of_sync);
+        if is_out_of_sync(status) {
             self.first_out_of_sync.get_or_insert(at);
-        } else if old.is_out_of_sync() {
+        } else if is_out_of_sync(old) {
             self.synced_at = at;
         }
         update(&mut self.unhealthy, |status| {

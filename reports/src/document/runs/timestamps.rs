@@ -119,9 +119,15 @@ fn describe_retention(run: &RunDetails) -> Vec<String> {
         }
         let is_skewed = stats.behind_max_ms.max(stats.ahead_max_ms) > topic.storage.retention?.time;
         let partitions = run.log.layout.partitions.iter().zip(&run.partitions);
-let unchecked = partitions.filter(|(it, _)| it.topic == *name).filter_map(|(_, history)| history.leaders.last()?.1)
-.find(|&leader| run.spec.first_retention_check(&streams, leader) > end)?;
-is_skewed.then(|| { format!("the run ends before the first retention check of broker {unchecked} (log.retention.check.interval.ms)")
+        let unchecked = partitions
+            .filter(|(it, _)| it.topic == *name)
+            .filter_map(|(_, history)| history.leaders.last()?.1)
+            .find(|&leader| run.spec.first_retention_check(&streams, leader) > end)?;
+        is_skewed.then(|| {
+            format!(
+                "the run ends before the first retention check of broker {unchecked} \
+                 (log.retention.check.interval.ms)"
+            )
         })
     });
     clauses.dedup().collect()

@@ -197,7 +197,12 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
     let history = &summary.history;
     match history.recovery_time {
         Some(time) => nanos(time.as_nanos()),
-        None if history.recovery == Recovery::FaultActive => never(summary, end(summary)),
+        // If all replicas are in sync during a fault, there is nothing to measure.
+        None if history.recovery == Recovery::FaultActive
+            && history.health.time_to_sync.is_none() =>
+        {
+            never(summary, end(summary))
+        }
         None => never(summary, history.quiet_since?),
     }
 }

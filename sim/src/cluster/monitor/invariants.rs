@@ -620,7 +620,9 @@ impl InvariantChecker {
         for check in &self.checks {
             let open = check.failing.iter().flatten().flatten();
             let ends_unknown = check.is_unknown.contains(&true);
-            let unknown = ends_unknown.then_some("a value that it needs was unknown at the end");
+            let unknown = ends_unknown.then_some(
+                "it needs a value that was unknown at the end; try a premise such as in_isr",
+            );
             match (check.role, &check.result.violation) {
                 (Role::Own, _) => results.push(InvariantResult {
                     open: open.map(|&(since, _)| since).min(),

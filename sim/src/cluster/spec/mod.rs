@@ -34,6 +34,9 @@ pub use crate::protocol::settings::ReplicationSettings;
 use crate::protocol::timestamp::TimestampPolicy;
 use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 
+/// No run settles for longer than this.
+pub const SETTLING_MAX: SimDuration = SimDuration::from_secs(3_600);
+
 /// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterSpec {
@@ -141,7 +144,7 @@ impl ClusterSpec {
             SimDuration::from_millis(lock_ms) * u64::from(group.settings.delivery_count_limit)
         });
         let limit = self.quiet_time() + patience.chain(locks).max().unwrap_or_default();
-        limit.min(SimDuration::from_secs(3_600))
+        limit.min(SETTLING_MAX)
     }
 
     /// Returns the facts that decide which properties apply to its runs.
