@@ -75,8 +75,11 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
                 .all(|it| it.comparison == Comparison::AsExpected),
             "{rule}"
         );
+        // The table says which properties a search does not test.
         assert_eq!(
-            cells.iter().all(|it| it.verdict == Verdict::Holds),
+            cells
+                .iter()
+                .all(|it| matches!(it.verdict, Verdict::Holds | Verdict::NotTested)),
             rule.ends_with("-fixed"),
             "{rule}"
         );

@@ -116,7 +116,10 @@ impl Measurements {
         set("produce_wait_ms_max", wait_ms.into());
         set("retried_errors", list(&self.errors, ", ").into());
         set("exited_nodes", list(&self.exited, ",").into());
-        self.close_open_gaps(&findings.outages.observed, SimTime::ZERO + spec.duration);
+        // If no callback was late, the outages only waited for commits, and left no gap.
+        if findings.latency.max_ns > findings.outages.threshold.as_nanos() {
+            self.close_open_gaps(&findings.outages.observed, spec.end_of_load());
+        }
         let gaps = longest_gaps(&self.acks, None);
         set("ack_gap_ms_worst", gaps.last().copied().into());
         if gaps.len() > 1 {
