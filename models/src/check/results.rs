@@ -160,7 +160,8 @@ pub struct ProfileResult {
 
 impl Sentence {
     /// Whether it was not tested under any profile. A guarantee must be tested under each.
-    pub(super) fn is_untested(&self) -> bool {
+    /// A survey need not demand that: its table says which searches test what, and any difference fails.
+    pub(super) fn is_untested(&self, is_survey: bool) -> bool {
         let mut is_untested = self.results.iter().map(|result| {
             let mut of_profile = self
                 .results
@@ -169,7 +170,7 @@ impl Sentence {
             of_profile.all(|it| it.verdict == Verdict::NotTested)
         });
         match self.kind {
-            PropertyKind::Guarantee if !self.allowed => is_untested.any(identity),
+            PropertyKind::Guarantee if !self.allowed && !is_survey => is_untested.any(identity),
             _ => is_untested.all(identity),
         }
     }
@@ -411,7 +412,7 @@ impl Results {
         let properties = self
             .sentences
             .iter()
-            .filter(|it| it.is_untested())
+            .filter(|it| it.is_untested(self.survey))
             .map(|it| &*it.property);
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
         let actions = counts().map(|count| &count.kind).unique();

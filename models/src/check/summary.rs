@@ -100,7 +100,7 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
         .iter()
         .filter(|it| it.allowed && !it.profiles_with(Verdict::Violated).is_empty());
     let allowed = listed(&allowed.map(|it| &*it.property).collect_vec(), "and");
-    let tested = if enforced(results).any(Sentence::is_untested) {
+    let tested = if enforced(results).any(|it| it.is_untested(results.survey)) {
         "tested "
     } else {
         ""
