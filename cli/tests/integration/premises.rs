@@ -57,3 +57,11 @@ fn a_fault_that_never_ends_and_harms_nothing_has_no_recovery_time() {
         .code(0)
         .out_has("recovery_after_faults_ms has no value");
 }
+
+#[test]
+fn recovery_is_tested_only_when_the_request_handlers_have_caught_up() {
+    run("replay queued-requests.toml --require recovers")
+        .code(3)
+        .out_has("request handler is still the limit");
+    run("replay queued-requests.toml --require recovers --duration 300s").code(0);
+}

@@ -15,6 +15,9 @@ const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
     max: SimDuration::from_secs(2),
 };
 
+/// The request handlers are saturated while a request waits for one for longer than this.
+const QUEUE_TIME_MAX: SimDuration = SimDuration::from_secs(1);
+
 #[derive(Clone, Debug)]
 pub(super) struct Machine {
     /// The indices of the faults that pause the current process.
@@ -30,6 +33,8 @@ pub(super) struct Machine {
     pub disk_delay: SimDuration,
     /// By request handler: the time at which it becomes free.
     handlers: Vec<SimTime>,
+    /// When the handlers were last saturated, or until when they will be.
+    pub saturated_until: Option<SimTime>,
     /// One sampler for each [`Delay`], indexed by its discriminant.
     delays: [Sampler; 7],
     /// The random stream that decides the broker's races.
@@ -63,6 +68,7 @@ impl Machine {
             service_time: sampler(spec.service_time, "service time"),
             disk_delay: SimDuration::ZERO,
             handlers: vec![SimTime::ZERO; spec.io_threads as usize],
+            saturated_until: None,
             delays: [
                 sampler(spec.startup_time, "startup time"),
                 sampler(spec.recovery_time, "recovery time"),
@@ -115,6 +121,7 @@ impl Machine {
         self.stop_waking();
         self.pauses.clear();
         self.handlers.fill(SimTime::ZERO);
+        self.saturated_until = None;
         std::mem::take(&mut self.deferred)
     }
 
@@ -149,6 +156,9 @@ impl Machine {
             return None;
         }
         let handler = self.handlers.iter_mut().min()?;
+        if *handler > now + QUEUE_TIME_MAX {
+            self.saturated_until = Some(*handler);
+        }
         *handler = now.max(*handler) + self.service_time.sample() + self.disk_delay;
         Some(*handler)
     }

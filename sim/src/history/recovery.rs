@@ -26,7 +26,7 @@ pub enum Recovery {
     TooShort,
     /// Not tested: a follower was fetching, but had not caught up with the load.
     CatchingUp,
-    /// Not tested: a network card, disk or socket buffer was still the limit.
+    /// Not tested: a network card, disk, socket buffer or request handler was still the limit.
     AtCapacity,
     /// Not tested: the latest records got no commit, but no broker has stalled or refused them for the quiet time.
     AwaitingCommit,
@@ -49,9 +49,9 @@ impl Recovery {
             Recovery::CatchingUp => {
                 NotTested("a follower still fetches too far behind to join the ISR")
             }
-            Recovery::AtCapacity => {
-                NotTested("a network card, disk or socket buffer is still the limit")
-            }
+            Recovery::AtCapacity => NotTested(
+                "a network card, disk, socket buffer or request handler is still the limit",
+            ),
             Recovery::AwaitingCommit => NotTested("the latest records were not committed"),
             Recovery::Held => Held,
             Recovery::Violated => Violated(Cause::Unknown),

@@ -255,7 +255,12 @@ impl Cluster {
                 .partition(PartitionIndex(partition))?;
             let brokers = Vec::from_iter(state.replicas.iter().map(|&id| &self.spec.brokers[id]));
             let needed = full.iter().filter(|it| it.resource.serves(&brokers));
-            needed.filter_map(|it| it.last_full).max()
+            let machines = state
+                .replicas
+                .iter()
+                .map(|&id| &self.environment.machines[id]);
+            let handlers = machines.filter_map(|it| it.saturated_until);
+            needed.filter_map(|it| it.last_full).chain(handlers).max()
         })
     }
 
