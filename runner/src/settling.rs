@@ -10,8 +10,10 @@ const NAME: &str = "the run is long enough";
 
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
 pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
-    let reason =
-        (summary.cut_short.iter()).find(|reason| !is_excused(reason, cell, summary, checks));
+    let rising = cell.scenario.rising_metric(&cell.spec.profile, summary);
+    let rising = rising.map(|id| CutShort::Rising(id.metric().name));
+    let mut reasons = summary.cut_short.iter().chain(&rising);
+    let reason = reasons.find(|reason| !is_excused(reason, cell, summary, checks));
     let (status, evidence) = match reason.map(|it| describe(it, cell)) {
         None => (Status::Held, String::new()),
         Some(text) if cell.scenario.file().open_ended == Some(true) => {
@@ -76,6 +78,10 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::NoLeader(it) => format!("{} ended without a leader", name(it)),
         CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),
         CutShort::Backlog(reader) => format!("{reader} did not catch up"),
+        CutShort::GrowingBacklog(reader) => {
+            format!("{reader} was still falling behind when the load ended")
+        }
+        CutShort::Rising(metric) => format!("{metric} was still rising towards its limit"),
         CutShort::SilentBroker(id) => {
             format!("broker {id} neither reached the controller nor timed out")
         }

@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use isrlab_sim::cluster::MetricId;
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -588,6 +589,19 @@ impl Scenario {
             self.is_in_force(expect, profile, summary)
                 && matches!(&expect.check, Check::ViolatesInvariant(it) if it == name)
         })
+    }
+
+    /// Returns a metric that meets a limit only because it was read at the end of the load, while it was still rising.
+    pub fn rising_metric(&self, profile: &Profile, summary: &RunSummary) -> Option<MetricId> {
+        let all = self.expectations().iter();
+        all.filter(|it| it.applies_to(profile) && self.is_in_force(it, profile, summary))
+            .find_map(|it| match &it.check {
+                Check::Metrics {
+                    condition,
+                    topic: None,
+                } => condition.rising_metric(summary),
+                _ => None,
+            })
     }
 
     /// Checks the expectations that apply to `profile` after a run that `observer` watched.

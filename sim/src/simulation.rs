@@ -86,7 +86,7 @@ impl Simulation {
                 invariants: Vec::new(),
                 ..spec.clone()
             };
-            let keep_going = &mut |_| keep_going(SimTime::ZERO + spec.duration);
+            let keep_going = &mut |_| keep_going(spec.end_of_load());
             let Ok(mut repetition) = Simulation::new(&fixed, self.seed) else {
                 return Ok(None);
             };
@@ -122,7 +122,7 @@ impl Simulation {
         {
             let mut repetition = Simulation::new(spec, self.seed).expect("it was valid before");
             repetition.cluster.set_outages(outages);
-            let keep_going = &mut |_| keep_going(SimTime::ZERO + spec.duration);
+            let keep_going = &mut |_| keep_going(spec.end_of_load());
             let repeated;
             (end, repeated) =
                 repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going)?;

@@ -125,3 +125,46 @@ fn records_that_outlast_the_limit_cut_a_run_short() {
 fn a_dead_replica_is_not_known_to_catch_up() {
     run("replay dead-replica-forecast.toml --strict").code(3);
 }
+
+#[test]
+fn a_limit_that_a_longer_run_breaks_does_not_pass() {
+    for (file, reason) in [
+        (
+            "dead-follower-gauge",
+            "under_replicated_clock_ms was still rising",
+        ),
+        ("pause-at-end", "leaderless_ms_max was still rising"),
+        ("fenced-after-load", "brokers_fenced was still rising"),
+        ("late-until-end", "an outage of t-0 did not end"),
+        ("slow-consumer", "consumer c was still falling behind"),
+    ] {
+        let replay = format!("replay {file}.toml --strict --seed 2");
+        run(&replay).code(3).out_has(reason);
+        run(&format!("{replay} --set open.ended=true")).code(0);
+        run(&format!("{replay} --duration 600s")).code(1);
+    }
+}
+
+#[test]
+fn a_gauge_that_stops_rising_below_its_limit_passes() {
+    run("replay pause-at-end.toml --strict --set fault.f.for=1900ms").code(0);
+    for file in ["dead-idle-replica", "consumer-catches-up", "ends-in-burst"] {
+        run(&format!("replay {file}.toml --strict")).code(0);
+    }
+}
+
+#[test]
+fn records_that_trickle_through_late_keep_an_outage_open() {
+    let replay = "replay late-until-end.toml --strict --set";
+    run(&format!("{replay} fault.f.at=57s")).code(3);
+    run(&format!("{replay} producer.p.rate=0.2/s")).code(3);
+    run(&format!("{replay} fault.f.for=5s")).code(0);
+}
+
+#[test]
+fn the_move_of_one_partition_is_an_operation() {
+    // 600 MB at 5 MB/s take 120 s, and a throttle is exact to its window of 11 s.
+    let time = metric("replay single-move.toml", "operation_ms");
+    assert!(time > 109e3, "{time}");
+    run("replay single-move.toml").code(1);
+}

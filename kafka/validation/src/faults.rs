@@ -66,7 +66,7 @@ pub(crate) fn is_admin_action(kind: FaultKind) -> bool {
 
 /// Returns the start time of each repetition of a fault.
 pub(crate) fn start_times(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item = SimTime> {
-    let end = SimTime::ZERO + spec.duration;
+    let end = spec.end_of_load();
     let all = std::iter::successors(Some(fault.at), |at| fault.every.map(|every| *at + every));
     all.take_while(move |at| *at < fault.until.unwrap_or(end).min(end))
 }

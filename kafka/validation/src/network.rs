@@ -79,7 +79,7 @@ pub(crate) fn gate(
         return None;
     }
     // The final logs are read from the disks, so no message may pass before the brokers are killed.
-    let released = SimTime::ZERO + spec.duration + SimDuration::from_secs(2);
+    let released = spec.end_of_load() + SimDuration::from_secs(2);
     let random = Mutex::new(Streams::new(0).stream("proxies", "latency"));
     Some(Arc::new(move |message: &Message| {
         let Some(&start) = start.get() else { return };

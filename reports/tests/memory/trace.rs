@@ -9,7 +9,7 @@ use crate::{EXCLUSIVE, allocator};
 /// The lines of a window of the same run, and the most bytes beyond those at the start.
 fn peak(scenario: &Scenario, from_s: u64) -> (u64, usize) {
     let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-    let until = SimTime::ZERO + spec.duration;
+    let until = spec.end_of_load();
     let filter = Filter {
         window: SimTime::from_secs(from_s)..=until,
         only_changes: false,

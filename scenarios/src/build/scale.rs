@@ -89,9 +89,7 @@ fn pace(arrivals: &Arrivals, spec: &ClusterSpec) -> Option<(SimDuration, SimDura
         }
         Arrivals::Recorded { .. } => return None,
     };
-    let end = until
-        .unwrap_or(SimTime::MAX)
-        .min(SimTime::ZERO + spec.duration);
+    let end = until.unwrap_or(SimTime::MAX).min(spec.end_of_load());
     Some((gap, end.max(start) - start))
 }
 

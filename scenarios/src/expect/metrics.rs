@@ -64,6 +64,16 @@ impl Condition<RunQuantity> {
         truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
     }
 
+    /// Returns a metric that still rose after the load, if the condition holds only because it was read before.
+    pub(crate) fn rising_metric(&self, summary: &RunSummary) -> Option<MetricId> {
+        let is_broken_later = self.is_certain(summary)
+            && truth(&self.expression, summary, eventual) != Interval::TRUE;
+        let mut metrics = self.metrics().into_iter();
+        let rising =
+            metrics.find(|it| is_broken_later && eventual(it, summary) != counted(it, summary));
+        rising.map(|it| it.id)
+    }
+
     /// Whether it is false for the values that count.
     pub(super) fn is_false(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, counted) == Interval::FALSE
@@ -159,7 +169,7 @@ fn truth(
 fn range(metric: &Metric, summary: &RunSummary) -> Interval {
     match metric.reading(summary) {
         None => Interval::UNKNOWN,
-        Some(Reading::Exact(value) | Reading::Observed { value, .. }) => {
+        Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             Interval::exactly(scaled(value))
         }
         Some(Reading::Never { waited_ns }) => Interval(i128::from(waited_ns) + 1, INFINITY),
@@ -177,6 +187,20 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
     match range(metric, summary) {
         Interval::UNKNOWN => Interval::UNKNOWN,
         Interval(_, high) => Interval::exactly(high),
+    }
+}
+
+/// Like [`counted`], with any rise after the load.
+fn eventual(metric: &Metric, summary: &RunSummary) -> Interval {
+    let so_far = counted(metric, summary);
+    match metric.reading_after_load(summary) {
+        Some(Reading::Rising(_)) => Interval(so_far.0, INFINITY),
+        Some(Reading::Exact(value) | Reading::Observed { value, .. })
+            if scaled(value) > so_far.1 =>
+        {
+            Interval::exactly(scaled(value))
+        }
+        _ => so_far,
     }
 }
 
@@ -233,7 +257,7 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
     let time = |nanos| with_unit(MetricValue::Nanos(nanos));
     match metric.reading(summary) {
         None => format!("{name} has no value"),
-        Some(Reading::Exact(value) | Reading::Observed { value, .. }) => {
+        Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             format!("{name} = {}", with_unit(value))
         }
         Some(Reading::Never { waited_ns }) => {

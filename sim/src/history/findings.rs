@@ -36,11 +36,15 @@ pub struct Findings {
     pub latency_at_worst: Option<LatencyQuantiles>,
     /// The waits of records, and the periods in which they were late.
     pub outages: Outages,
-    /// The partitions whose outage never ended: a late record still waits, or the last records of a producer
-    /// failed or were lost, and nothing shows that the next one would succeed.
+    /// The partitions whose outage never ended: a late record still waits; or new records prolonged it until the
+    /// load ended; or the last records of a producer failed or were lost, and nothing shows that the next would succeed.
     pub open_outages: Vec<usize>,
     /// The longest time in which one partition had no running leader.
     pub leaderless_max: SimDuration,
+    /// The longest reassignment of one partition that has ended.
+    pub reassignment_max: Option<SimDuration>,
+    /// When the oldest unfinished reassignment began.
+    pub reassigning_since: Option<SimTime>,
     /// How long partitions lacked in-sync replicas.
     pub health: Health,
     /// Whether the cluster recovered after the last fault, or why that was not tested.

@@ -21,6 +21,8 @@ pub struct TimeInState {
     pub sum_ns: u64,
     /// The time in which any partition was in that state.
     pub(crate) elapsed_ns: u64,
+    /// A partition is still in that state.
+    pub(crate) is_rising: bool,
 }
 
 /// The health of the whole cluster. In the findings, the counts are those at the end of the run.
@@ -66,6 +68,7 @@ impl Health {
                 .sum_ns
                 .saturating_add(length.saturating_mul(count.into()));
             time.elapsed_ns += length * u64::from(count > 0);
+            time.is_rising = count > 0;
         }
     }
 

@@ -102,6 +102,8 @@ pub(super) struct RecoveryCheck {
     /// The `broker.id` of each broker that a fault stopped and that has not restarted.
     stopped: BTreeSet<i32>,
     last_fault_end: Option<SimTime>,
+    /// See [`super::Findings::reassignment_max`].
+    pub reassignment_max: Option<SimDuration>,
 }
 
 impl RecoveryCheck {
@@ -132,10 +134,11 @@ impl RecoveryCheck {
             .or(Some(at))
             .filter(|_| status.is_failing());
         let is_reassigning = status.reassignment_backlog.is_some();
-        health.reassigning_since = health
-            .reassigning_since
-            .or(Some(at))
-            .filter(|_| is_reassigning);
+        if is_reassigning {
+            health.reassigning_since.get_or_insert(at);
+        } else if let Some(since) = health.reassigning_since.take() {
+            self.reassignment_max = self.reassignment_max.max(Some(at - since));
+        }
         health.caught_up_at = None;
         health.refused_at = None;
         health.stalled_by = health.stalled_by.filter(|cause| match cause {
@@ -179,6 +182,13 @@ impl RecoveryCheck {
         self.partitions[partition].status
     }
 
+    pub(crate) fn reassigning_since(&self) -> Option<SimTime> {
+        self.partitions
+            .iter()
+            .filter_map(|it| it.reassigning_since)
+            .min()
+    }
+
     pub(crate) fn fault_started(&mut self) {
         self.faults += 1;
     }
@@ -198,7 +208,7 @@ impl RecoveryCheck {
         }
     }
 
-    fn is_fault_active(&self) -> bool {
+    pub(crate) fn is_fault_active(&self) -> bool {
         self.faults > 0 || !self.stopped.is_empty()
     }
 

@@ -36,7 +36,7 @@ pub(super) fn run(
 ) -> Result<Option<Values>> {
     let spec = &with_random_phases(spec, warm_up_ms, seed);
     let mut run = Collector {
-        end: SimTime::ZERO + spec.duration,
+        end: spec.end_of_load(),
         has_wide_reader: has_wide_reader(spec),
         mirror: spec
             .lag

@@ -89,6 +89,8 @@ struct Connection {
     forgotten: Vec<PartitionIndex>,
     /// When the latest response arrived.
     responded_at: SimTime,
+    /// The number of records in that response.
+    received: Offset,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -257,6 +259,20 @@ impl Consumer {
             offset => offset.max(committed.start),
         };
         (committed.end - next).max(0)
+    }
+
+    /// Returns how many records it has received, but not processed yet at its [`Pace`].
+    pub fn unprocessed(&self, now: SimTime) -> Offset {
+        let Pace::PerRecord(time) = self.pace else {
+            return 0;
+        };
+        let left = self.connections.iter().filter_map(|it| {
+            let processed = (now - it.responded_at)
+                .as_nanos()
+                .checked_div(time.as_nanos())?;
+            Some((it.received - processed as Offset).max(0))
+        });
+        left.sum()
     }
 
     /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
@@ -541,6 +557,7 @@ impl Consumer {
         let connection = &mut self.connections[broker];
         connection.state = ConnectionState::Idle;
         connection.responded_at = cx.now;
+        connection.received = records;
         if errors > 0 {
             self.refresh_metadata(cx);
         }

@@ -241,6 +241,8 @@ impl Premise {
 pub enum Reading {
     /// Tables and expectations use the same value.
     Exact(MetricValue),
+    /// The value so far of a gauge that would rise further in a longer run.
+    Rising(MetricValue),
     /// A result that can miss some periods. A limit between the two values is not tested.
     Observed {
         /// The value in tables.
@@ -363,10 +365,21 @@ impl Metric {
         (self.read)(summary.at(self.read_at))
     }
 
+    /// Reads a metric of the end of the load again, after the run has settled. `None` for other
+    /// metrics, and for those that the end of the load distorts: rates, and the lags that readers report.
+    pub fn reading_after_load(&self, summary: &RunSummary) -> Option<Reading> {
+        summary.end_of_load.as_ref()?;
+        let is_distorted = self.unit == Unit::PerSecond
+            || matches!(self.needs, Component::Mirrors | Component::ShareGroups);
+        (self.read)(summary).filter(|_| self.read_at == ReadAt::EndOfLoad && !is_distorted)
+    }
+
     /// Returns the value for tables; `None` if undefined, such as the time of an event that never happened.
     pub fn value(&self, summary: &RunSummary) -> Option<MetricValue> {
         match self.reading(summary)? {
-            Reading::Exact(value) | Reading::Observed { value, .. } => Some(value),
+            Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. } => {
+                Some(value)
+            }
             Reading::Never { .. } => None,
             Reading::Unacknowledged { measured_ns, .. } => measured_ns.map(MetricValue::Nanos),
         }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use super::{MetricValue, Reading};
 use crate::cluster::observer::TaskState;
 use crate::cluster::summary::{
-    Backlog, Forecast, LagCounts, LimitKind, Outlook, ReaderSummary, RunSummary,
+    Backlog, Forecast, LagCounts, LimitKind, Outlook, ReadAt, ReaderSummary, RunSummary,
 };
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{LatencyQuantiles, Recovery, Timelines};
+use crate::history::{LatencyQuantiles, Recovery, TimeInState, Timelines};
 use crate::protocol::TimeMs;
 
 pub(super) fn count(value: u64) -> Option<Reading> {
@@ -23,6 +23,37 @@ pub(super) fn nanos(value: u64) -> Option<Reading> {
 
 pub(super) fn millis(value: TimeMs) -> Option<Reading> {
     Some(Reading::Exact(MetricValue::Millis(value.as_millis())))
+}
+
+fn gauge(value: MetricValue, is_rising: bool) -> Option<Reading> {
+    Some(if is_rising {
+        Reading::Rising(value)
+    } else {
+        Reading::Exact(value)
+    })
+}
+
+pub(super) fn summed(time: TimeInState) -> Option<Reading> {
+    gauge(MetricValue::Nanos(time.sum_ns), time.is_rising)
+}
+
+pub(super) fn elapsed(time: TimeInState) -> Option<Reading> {
+    gauge(MetricValue::Nanos(time.elapsed_ns), time.is_rising)
+}
+
+pub(super) fn leaderless(summary: &RunSummary) -> Option<Reading> {
+    let longest = MetricValue::Nanos(summary.history.leaderless_max.as_nanos());
+    gauge(longest, summary.history.health.counts.offline > 0)
+}
+
+/// It rises while a replica is out of sync and does not catch up, and its leader still got
+/// records in the last tenth of the load.
+pub(super) fn follower_lag(summary: &RunSummary) -> Option<Reading> {
+    let load_ns = summary.at(ReadAt::EndOfLoad).duration_ns;
+    let is_rising = summary.history.health.time_to_sync.is_none()
+        && summary.lag_outside_isr_at.as_nanos() > load_ns / 10 * 9
+        && !matches!(summary.catch_up.forecast, Forecast::Needs(_));
+    gauge(MetricValue::Count(summary.lag_messages_max), is_rising)
 }
 
 fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) -> Option<Reading> {
@@ -210,9 +241,17 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
 pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
     let all = || summary.operations.iter();
     let unfinished = all().filter(|it| it.finished.is_none());
-    match unfinished.map(|it| it.started).min() {
+    let history = &summary.history;
+    let lengths = all()
+        .filter_map(|it| it.duration())
+        .chain(history.reassignment_max);
+    match unfinished
+        .map(|it| it.started)
+        .chain(history.reassigning_since)
+        .min()
+    {
         Some(started) => never(summary, started),
-        None => nanos(all().filter_map(|it| it.duration()).max()?.as_nanos()),
+        None => nanos(lengths.max()?.as_nanos()),
     }
 }
 

@@ -64,13 +64,13 @@ metrics! {
         |s| nanos(s.last_isr_change?.as_nanos()),
         "When a replica last left or joined an ISR.";
     UnderReplicatedMs, "under_replicated_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| nanos(s.history.health.under_replicated.sum_ns),
+        |s| summed(s.history.health.under_replicated),
         "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`). From Kafka 2.5 on, replicas that are being added do not count.";
     UnderReplicatedClockMs, "under_replicated_clock_ms", Some("UnderReplicated"), Milliseconds, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
-        |s| nanos(s.history.health.under_replicated.elapsed_ns),
+        |s| elapsed(s.history.health.under_replicated),
         "Elapsed time in which any partition was under-replicated.";
     UnderMinIsrClockMs, "under_min_isr_clock_ms", Some("UnderMinIsr"), Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| nanos(s.history.health.under_min_isr.elapsed_ns),
+        |s| elapsed(s.history.health.under_min_isr),
         "Elapsed time in which any partition had fewer in-sync replicas than `min.insync.replicas`.";
     RecoveryMs, "recovery_ms", Some("in sync after"), Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         time_to_sync,
@@ -80,12 +80,12 @@ metrics! {
         "Time from the end of the last fault until every partition had a leader and a full ISR and kept them.";
     OperationMs, "operation_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, RAN,
         longest_operation,
-        "Time that the longest rolling restart, broker replacement or reassignment of many partitions took.";
+        "Time that the longest rolling restart, broker replacement or reassignment took.";
     UnderMinIsrMs, "under_min_isr_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| nanos(s.history.health.under_min_isr.sum_ns),
+        |s| summed(s.history.health.under_min_isr),
         "Time with fewer in-sync replicas than `min.insync.replicas`, summed over partitions (`UnderMinIsrPartitionCount`).";
     AtMinIsrMs, "at_min_isr_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, ISR_CHECKED,
-        |s| nanos(s.history.health.at_min_isr.sum_ns),
+        |s| summed(s.history.health.at_min_isr),
         "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`).";
     UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
         |s| outages(s, Timelines::total),
@@ -94,7 +94,7 @@ metrics! {
         |s| outages(s, Timelines::longest),
         "Longest outage of one partition.";
     LeaderlessMsMax, "leaderless_ms_max", Some("without a leader"), Milliseconds, Max, EndOfLoad, Controller, Unobserved, RAN,
-        |s| nanos(s.history.leaderless_max.as_nanos()),
+        leaderless,
         "Longest time in which one partition had no running leader: none was elected, or it was stopped, paused or not leading yet.";
     LeaderChanges, "leader_changes", Some("leader changes"), Count, Mean, EndOfLoad, Controller, Harm, RAN,
         |s| count(s.leader_changes),
@@ -118,10 +118,10 @@ metrics! {
         |s| above_threshold(s.hw_stalled_ns, s.hw_pause_max_ns),
         "Total time in which a high watermark was stalled, counted from its last advance.";
     HwStalledMsMax, "hw_stalled_ms_max", None, Milliseconds, Max, Settled, Brokers, Unobserved, APPENDED,
-        |s| above_threshold(s.hw_stall_max_ns, s.hw_pause_max_ns),
+        |s| above_threshold(if s.hw_stalls > 0 { s.hw_pause_max_ns } else { 0 }, s.hw_pause_max_ns),
         "Longest stall of a high watermark.";
     LagMessagesMax, "lag_messages_max", Some("MaxLag (records)"), Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
-        |s| signed(s.lag_messages_max),
+        follower_lag,
         "Most records of a leader's log that a follower lacked. Unlike Kafka's `MaxLag`, it also grows while the follower is down.";
     Requests, "requests", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
         |s| count(s.requests),

@@ -155,7 +155,6 @@ impl PartitionRecord {
         if length > HW_STALL_THRESHOLD.as_nanos() {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
-            stats.hw_stall_max_ns = stats.hw_stall_max_ns.max(length);
         }
     }
 }

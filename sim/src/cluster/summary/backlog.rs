@@ -107,6 +107,8 @@ pub struct Backlog {
     /// The last time at which only records in flight were left.
     kept_up_at: SimTime,
     peak: Peak,
+    /// The highest peak after which the reader caught up, in records.
+    cleared: i64,
     trend: Trend,
 }
 
@@ -139,6 +141,34 @@ impl Backlog {
         };
         self.cycle = cycle;
         self.add(at, sample.truth, sample.processed, oldest..end);
+    }
+
+    /// Adds a sample of a consumer, which has not read the last `records` of the `committed` ones.
+    pub(crate) fn record_consumer(
+        &mut self,
+        at: SimTime,
+        records: i64,
+        committed: Offset,
+        cycle: SimDuration,
+    ) {
+        let position = committed - records;
+        self.cycle = cycle;
+        self.add(
+            at,
+            records,
+            self.processed.max(position.max(0) as u64),
+            position..committed,
+        );
+    }
+
+    /// Whether more load would make it larger. A burst like one that the reader has handled before does not count.
+    pub(crate) fn is_growing(&self) -> bool {
+        let is_clear = match self.outlook() {
+            Outlook::Grows => self.at > SimTime::ZERO + self.in_flight_time() * 2,
+            Outlook::Stuck(_) | Outlook::Down(_) => self.wait > self.in_flight_time(),
+            _ => false,
+        };
+        is_clear && self.records > self.cleared + self.cleared / 4
     }
 
     /// Adds the sum of the latest samples of all partitions. Its records wait as long as theirs.
@@ -189,6 +219,7 @@ impl Backlog {
             self.caught_up_at = Some(at);
         }
         if has_caught_up || records == 0 {
+            self.cleared = self.cleared.max(self.peak.records);
             (self.peak, self.pauses) = Default::default();
         }
         if records >= self.peak.records {

@@ -22,6 +22,10 @@ pub enum CutShort {
     NoLeader(usize),
     /// This reader, such as `consumer c`, never caught up.
     Backlog(String),
+    /// This reader was still falling behind when the load ended.
+    GrowingBacklog(String),
+    /// The metric with this name met a limit only because it was read at the end of the load.
+    Rising(&'static str),
     /// The controller did not hear from the broker with this `broker.id`, and did not end its session.
     SilentBroker(i32),
     /// The broker with this `broker.id` was still shutting down.
@@ -40,6 +44,8 @@ impl CutShort {
             CutShort::Records
             | CutShort::Operation(_)
             | CutShort::Backlog(_)
+            | CutShort::GrowingBacklog(_)
+            | CutShort::Rising(_)
             | CutShort::SilentBroker(_)
             | CutShort::Shutdown(_) => None,
         }

@@ -84,12 +84,12 @@ pub struct RunSummary {
     pub hw_stalls: u64,
     /// Nanoseconds in such stalls, from the high watermark's last movement on.
     pub hw_stalled_ns: u64,
-    /// The longest such stall, nanoseconds.
-    pub hw_stall_max_ns: u64,
-    /// The same, but including the times of up to a second.
+    /// The longest time without such an advance, even if it is too short for a stall, nanoseconds.
     pub hw_pause_max_ns: u64,
     /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
+    /// When a log or an ISR last changed while a replica outside that ISR lacked records.
+    pub lag_outside_isr_at: SimTime,
     /// Requests that producers created.
     pub requests: u64,
     /// Successful requests. With acks=0 these are all sent requests.

@@ -6,7 +6,7 @@ use crate::cluster::lag::MirrorTask;
 use crate::cluster::monitor::{Monitor, Readers};
 use crate::cluster::observer::{LagSample, Observer};
 use crate::cluster::reader_event::ReaderPartition;
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::SimDuration;
 use crate::protocol::mirror::LagRule;
 
 /// Borrows the fields of [`Readers`], so that the monitor stays mutable.
@@ -66,8 +66,7 @@ impl Cluster {
             groups.iter_mut().for_each(|it| it.refresh(cx))
         });
         let (now, lag) = (self.now(), &self.spec.lag);
-        let is_sample =
-            lag.sample_interval == lag.check_interval && now <= SimTime::ZERO + self.spec.duration;
+        let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
         self.read_lags(observer, |monitor, samples, cycle, observer| {
             monitor.stats.lag.record(now, samples, cycle);
             if is_sample {
@@ -82,7 +81,7 @@ impl Cluster {
 
     pub(super) fn sample_lags(&mut self, observer: &mut dyn Observer) {
         let now = self.now();
-        if now <= SimTime::ZERO + self.spec.duration {
+        if now <= self.spec.end_of_load() {
             self.repeat(Event::SampleLags, self.spec.lag.sample_interval);
             self.read_lags(observer, |monitor, samples, _, observer| {
                 monitor.emit_lags(now, samples, observer)

@@ -281,6 +281,7 @@ impl Cluster {
         let monitor = &mut self.environment.monitor;
         let pending = self.operators.values().flat_map(Operator::pending_moves);
         monitor.read_backlog(view!(self), &self.arena.records, pending, now);
+        monitor.sample_consumers(&self.spec, view!(self), &self.consumers, now);
     }
 
     /// Handles an event that is due, unless it is a message that a fault holds back.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, RunEnd, WORK_PER_CHECK};
+use super::{Cluster, RunEnd, WORK_PER_CHECK, view};
 use crate::cluster::event::Event;
 use crate::cluster::observer::{self, Change, IsrChangeKind, Observer, Tee};
 use crate::cluster::summary::CutShort;
@@ -54,6 +54,7 @@ impl Cluster {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Settled {
+        let growing = self.environment.monitor.reader_falling_behind(&self.spec);
         self.is_settling = true;
         self.controller.stop_balancing();
         self.environment.network.cancel_waiting_holds();
@@ -92,10 +93,8 @@ impl Cluster {
         let cut_short = operations
             .map(|it| CutShort::Operation(it.summary.name.clone()))
             .chain(changes.0.into_values())
-            .chain(self.unsettled_partitions())
-            .chain(self.reader_behind().map(CutShort::Backlog))
-            .chain(self.silent_broker().map(CutShort::SilentBroker))
-            .chain(self.stopping_broker().map(CutShort::Shutdown))
+            .chain(self.unsettled())
+            .chain(growing.map(CutShort::GrowingBacklog))
             .collect();
         Settled {
             end,
@@ -107,15 +106,16 @@ impl Cluster {
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
         !self.operators.values().any(|it| it.has_next_poll)
-            && self.silent_broker().is_none()
-            && self.stopping_broker().is_none()
-            && self.reader_behind().is_none()
-            && self.unsettled_partitions().next().is_none()
+            && self.unsettled().next().is_none()
             && !self.has_silent_member(now)
     }
 
-    fn partitions(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
-        (0..self.config.partitions.len() as u32).map(PartitionIndex)
+    /// Returns the partitions, readers and brokers that the run still waits for.
+    fn unsettled(&self) -> impl Iterator<Item = CutShort> {
+        self.unsettled_partitions()
+            .chain(self.reader_behind().map(CutShort::Backlog))
+            .chain(self.silent_broker().map(CutShort::SilentBroker))
+            .chain(self.stopping_broker().map(CutShort::Shutdown))
     }
 
     /// Returns the controller's leader of a partition, if that replica has taken over.
@@ -128,7 +128,7 @@ impl Cluster {
 
     /// Returns the partitions whose final replicas or final log are not known yet.
     fn unsettled_partitions(&self) -> impl Iterator<Item = CutShort> {
-        self.partitions().filter_map(|partition| {
+        view!(self).partitions().filter_map(|partition| {
             let state = self.controller.state().partition(partition)?;
             // Only the next leader shows which records have survived.
             if self.acting_leader(partition).is_none()
@@ -175,7 +175,9 @@ impl Cluster {
             return false;
         }
         let needed = clock_ms(self.contact_needed_from(settings.replica_fetch_wait_max));
-        let mut leaders = self.partitions().filter_map(|it| self.acting_leader(it));
+        let mut leaders = view!(self)
+            .partitions()
+            .filter_map(|it| self.acting_leader(it));
         leaders.any(|leader| {
             let broker = &self.brokers[leader.broker];
             let state = broker.replica(leader.replica).state();

@@ -19,6 +19,7 @@ use crate::cluster::reader_event::{
     MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use crate::cluster::spec::ClusterSpec;
+use crate::cluster::summary::Backlog;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Consumer, Event};
@@ -60,6 +61,8 @@ impl<R> Backlogs<R> {
 pub(super) struct Lags {
     /// By partition; empty if the cluster has no reader.
     readers: Vec<Vec<Reader>>,
+    /// The trend of each consumer, without those of mirrors.
+    consumers: Vec<Backlog>,
     mirrors: Vec<Backlogs<MirrorRecord>>,
     share_groups: Vec<Backlogs<ShareRecord>>,
     /// The partitions in which the current event may have raised the lag of a follower.
@@ -87,6 +90,7 @@ impl Lags {
         };
         // The consumers of mirrors come last.
         let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
+        lags.consumers = vec![Backlog::default(); consumers.len()];
         for (index, consumer) in consumers.iter().enumerate() {
             for partition in spec.select_partitions(consumer.topic, consumer.partition) {
                 add(PartitionIndex(partition), Reader::Consumer(index));
@@ -257,6 +261,9 @@ impl Monitor {
             for slot in record.replicas.iter().filter(|&it| it != record.latest) {
                 let lag = view.follower_lag(leader, view.replica(partition, slot));
                 stats.lag_messages_max = stats.lag_messages_max.max(lag);
+                if lag > 0 && !record.isr.contains(slot) {
+                    stats.lag_outside_isr_at = now;
+                }
             }
         }
         while let Some(partition) = lags.stale_readers.pop() {
@@ -276,6 +283,52 @@ impl Monitor {
                 }
             }
         }
+    }
+
+    /// Adds a sample to the trend of each consumer.
+    pub(crate) fn sample_consumers(
+        &mut self,
+        spec: &ClusterSpec,
+        view: &View<'_>,
+        consumers: &[Consumer],
+        now: SimTime,
+    ) {
+        let all = spec
+            .consumers
+            .iter()
+            .zip(consumers)
+            .zip(&mut self.lags.consumers);
+        for ((own, consumer), backlog) in all.filter(|((own, _), _)| own.start <= now) {
+            let (mut records, mut committed) = (consumer.unprocessed(now), 0);
+            for partition in spec
+                .select_partitions(own.topic, own.partition)
+                .map(PartitionIndex)
+            {
+                records += consumer.lag(partition, view.committed(partition), now);
+                committed += view.committed(partition).end;
+            }
+            let cycle = own.client.consumer.fetch_max_wait + own.record_time;
+            backlog.record_consumer(now, records, committed, cycle);
+        }
+    }
+
+    /// Names the first reader whose backlog grows.
+    pub(crate) fn reader_falling_behind(&self, spec: &ClusterSpec) -> Option<String> {
+        if let Some(index) = self.lags.consumers.iter().position(Backlog::is_growing) {
+            return Some(format!("consumer {}", spec.consumers[index].name));
+        }
+        let (name, reader) = self
+            .stats
+            .lag
+            .readers
+            .iter()
+            .find(|(_, it)| it.backlog.is_growing())?;
+        let kind = if reader.is_mirror() {
+            "mirror"
+        } else {
+            "share group"
+        };
+        Some(format!("{kind} {name}"))
     }
 
     /// Names the first reader that has a backlog.
