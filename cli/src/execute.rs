@@ -15,8 +15,8 @@ use isrlab_runner::{
     run_unobserved,
 };
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{NoObserver, Observer, Tee};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{NoObserver, Observer, Tee};
 use serde_json::json;
 
 use crate::args::{GateArgs, OutputOptions};

@@ -35,9 +35,9 @@ pub use facade::scenario::Scenario;
 #[doc(no_inline)]
 pub use isrlab_scenarios::file;
 pub use isrlab_scenarios::{Diagnostic, Position, Snippet};
-pub use isrlab_sim::cluster::MetricValue;
 #[doc(no_inline)]
 pub use isrlab_sim::protocol;
+pub use isrlab_sim::summary::MetricValue;
 
 /// The checks of runs and models. `docs/reference/verdicts.md` explains their outcomes.
 pub mod check {
@@ -49,14 +49,13 @@ pub mod check {
 
 /// The events of a run, for [`Scenario::observe`]. Start at [`Observer`](event::Observer).
 pub mod event {
-    pub use isrlab_sim::cluster::observer::*;
-    pub use isrlab_sim::cluster::spec::Node;
-    pub use isrlab_sim::cluster::{AbstractState, Condition, Resource, Utilisation};
     pub use isrlab_sim::engine::{SimDuration, SimTime};
-    pub use isrlab_sim::history::{
-        Allowance, Batch, Evidence, HistoryChecker, RecordEvent, Removal, Replica, Span, Status,
-        Stream,
+    pub use isrlab_sim::event::{
+        AbstractState, Allowance, Batch, Condition, Evidence, RecordEvent, Removal, Replica,
+        Resource, Span, Status, Stream, Utilisation, *,
     };
+    pub use isrlab_sim::history::HistoryChecker;
+    pub use isrlab_sim::spec::Node;
 }
 
 /// An ISR rule in Rust, for [`Scenario::profile_with_rule`].

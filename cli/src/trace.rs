@@ -10,8 +10,8 @@ use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{ExitCode, RunError, simulate};
 use isrlab_scenarios::ByDefault;
-use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::spec::ClusterSpec;
 
 use crate::interrupt;
 use crate::output::{self, Error};

@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, TimerPhases, Topic};
 use isrlab_scenarios::{InvariantFile, OwnRule, RuleFile, Scenario};
-use isrlab_sim::invariant::Invariant;
+use isrlab_sim::spec::invariant::Invariant;
 
 use crate::error::CheckError;
 

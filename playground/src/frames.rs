@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use isrlab_reports::run_log::{RunLog, Window};
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{Control, simulate};
-use isrlab_sim::cluster::spec::Node;
-use isrlab_sim::cluster::{ClusterSpec, SentMessage};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::SentMessage;
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::{Offset, TimeMs};
+use isrlab_sim::spec::{ClusterSpec, Node};
 use serde::{Deserialize, Serialize};
 
 use crate::{Error, SAMPLES_MAX, ms};

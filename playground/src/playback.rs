@@ -7,9 +7,9 @@ use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
 use isrlab_reports::run_log::{PartitionHistory, RunDetails};
 use isrlab_runner::Plan;
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
-use isrlab_sim::cluster::{BrokerChangeKind, Change, ClusterSpec, Resource};
+use isrlab_sim::event::{BrokerChangeKind, Change, Resource};
 use isrlab_sim::protocol::{Acks, IsrProfile};
+use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
 use serde::Serialize;
 
 use crate::frames::{DrawnNode, Frames};

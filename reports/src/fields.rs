@@ -3,7 +3,7 @@
 use std::fmt;
 
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

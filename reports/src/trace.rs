@@ -5,13 +5,13 @@ use std::ops::RangeInclusive;
 
 use isrlab_runner::layout::Layout;
 use isrlab_scenarios::printable::one_line;
-use isrlab_sim::cluster::spec::{LinkEnd, Node};
-use isrlab_sim::cluster::{
-    BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrAuthor, Observer, RunSummary,
-    StepKind,
-};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Evaluation, Evidence, RecordEvent};
+use isrlab_sim::event::{
+    BrokerChangeKind, Change, Evaluation, Event, Evidence, Interest, IsrAuthor, Observer,
+    RecordEvent, StepKind,
+};
+use isrlab_sim::spec::{ClusterSpec, LinkEnd, Node};
+use isrlab_sim::summary::RunSummary;
 use serde::Serialize;
 use serde_json::json;
 

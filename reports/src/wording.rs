@@ -1,9 +1,9 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
 
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
-use isrlab_sim::cluster::metric::{OverSeeds, Unit};
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
+use isrlab_sim::summary::metric::{OverSeeds, Unit};
 
 use crate::human;
 

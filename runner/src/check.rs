@@ -3,7 +3,7 @@
 //! docs/reference/verdicts.md has the same table for users.
 
 pub use isrlab_scenarios::{Margin, Status};
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
@@ -157,7 +157,7 @@ pub struct Violation {
     pub invariant: Option<InvariantFacts>,
 }
 
-/// The details of an [`InvariantViolation`](isrlab_sim::cluster::InvariantViolation).
+/// The details of an [`InvariantViolation`](isrlab_sim::summary::InvariantViolation).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InvariantFacts {
     /// The statement of the invariant.

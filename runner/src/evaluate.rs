@@ -1,10 +1,10 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{InvariantResult, LimitKind, MetricId, ReadAt, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::Evaluation;
+use isrlab_sim::event::Evaluation;
 use isrlab_sim::properties::Property;
+use isrlab_sim::summary::{InvariantResult, LimitKind, MetricId, ReadAt, RunSummary};
 
 use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation};
 

@@ -1,6 +1,6 @@
 //! The metrics that summaries show, and the values at which they are harm.
 
-use isrlab_sim::cluster::MetricId::{self, *};
+use isrlab_sim::summary::MetricId::{self, *};
 
 /// A metric that summaries show.
 pub struct Headline {

@@ -1,6 +1,6 @@
 //! Maps the partition and replica indexes of a run to topic names and broker ids.
 
-use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::spec::ClusterSpec;
 
 /// One partition: its topic, its number, its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ impl std::fmt::Display for PartitionName {
     }
 }
 
-/// All partitions of a cluster, numbered as in [`isrlab_sim::cluster::Event`].
+/// All partitions of a cluster, numbered as in [`isrlab_sim::event::Event`].
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Layout {
     /// The partitions of all topics, in the order of the `ClusterSpec`.

@@ -6,9 +6,9 @@ use std::time::Duration;
 use isrlab_scenarios::{
     Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError,
 };
-use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
 use serde::{Deserialize, Serialize};
 
 use crate::folder::CommandKind;

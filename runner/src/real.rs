@@ -1,10 +1,11 @@
 //! Judges a run on real brokers. It has the checks of a simulated run, as far as they were observed.
 
 use isrlab_scenarios::{Expectation, ExpectationObserver};
-use isrlab_sim::cluster::metric::OnRealBrokers;
-use isrlab_sim::cluster::{METRICS, Metric, RunSummary};
-use isrlab_sim::history::{Cause, Violation};
+use isrlab_sim::event::Cause;
+use isrlab_sim::history::Violation;
 use isrlab_sim::properties::Property::{self, *};
+use isrlab_sim::summary::metric::OnRealBrokers;
+use isrlab_sim::summary::{METRICS, Metric, RunSummary};
 use serde::Serialize;
 
 use crate::{Cell, Check, CheckKind, Headline, Outcome, Run, RunRecord, Status};

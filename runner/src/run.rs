@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{
-    ClusterSpec, METRICS, MetricId, MetricValue, NoObserver, Observer, ReadAt, RunEnd, RunOptions,
-    RunSummary, Tee,
-};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{NoObserver, Observer, Tee};
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary};
+use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
 use crate::{Cell, Check, Outcome, RunError, Statistic, evaluate, settling, unvalidated};

@@ -1,8 +1,8 @@
 //! The check whether a run was cut short.
 
-use isrlab_sim::cluster::{CutShort, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Recovery;
+use isrlab_sim::summary::{CutShort, RunSummary};
 
 use crate::{Cell, Check, CheckKind, Status};
 

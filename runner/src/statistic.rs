@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use isrlab_scenarios::similar_metrics;
-use isrlab_sim::cluster::{METRICS, Metric, MetricId};
+use isrlab_sim::summary::{METRICS, Metric, MetricId};
 
 use crate::RunError;
 

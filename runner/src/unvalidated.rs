@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, Node};
-use isrlab_sim::cluster::{ClusterSpec, Resource, RunSummary};
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::{Cause, Resource};
+use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, Node};
+use isrlab_sim::summary::RunSummary;
 
 /// The fastest recorded network card, in bytes per second.
 const CARD_MAX: u64 = 5_000_000;

@@ -1,6 +1,6 @@
 //! The names that `--require`, `--allow` and the key `allow` accept.
 
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 

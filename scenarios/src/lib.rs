@@ -2,7 +2,7 @@
 //!
 //! - [`file::ScenarioFile`] is the format as serde types. Code that writes a scenario builds one.
 //! - [`Scenario`] is a checked file, from disk or from the [`library()`]. It applies `--set`, and gives
-//!   a [`ClusterSpec`](isrlab_sim::cluster::ClusterSpec) for each profile.
+//!   a [`ClusterSpec`](isrlab_sim::spec::ClusterSpec) for each profile.
 //! - A [`Layer`] is one of its files or overrides. [`LayerKind`] gives their order.
 //! - [`RuleFile`] is an ISR rule in a file of its own. [`Scenario::with_rule`] adds it.
 //! - [`LoadError`] names the file, line and key of a mistake, and the accepted values.

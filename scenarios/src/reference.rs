@@ -1,7 +1,7 @@
 //! The scenario reference, as Markdown.
 
-use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::membership::{Clause, RuleQuantity};
+use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
 use crate::expect::SampleQuantity;

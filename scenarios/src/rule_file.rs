@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use isrlab_sim::cluster::spec::FaultSpec;
-use isrlab_sim::invariant::Invariant;
+use isrlab_sim::spec::FaultSpec;
+use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
 use serde::de::DeserializeOwned;
 

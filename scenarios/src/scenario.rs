@@ -7,13 +7,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use isrlab_sim::cluster::MetricId;
-use isrlab_sim::cluster::RunSummary;
-use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{Cause, Violation};
-use isrlab_sim::invariant::Invariant;
+use isrlab_sim::event::Cause;
+use isrlab_sim::history::Violation;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::summary::{MetricId, RunSummary};
 use itertools::Itertools;
 
 use crate::build::rules::{self, OwnRule, ProfileError};

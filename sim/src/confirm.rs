@@ -3,7 +3,8 @@
 //! The history checker names a defect if the events show its mechanism. That can be a coincidence, and a
 //! new bug would then pass as a known one. So the violation must also go away with the defect's fix.
 
-use crate::history::{Cause, Findings, Violation};
+use crate::event::Cause;
+use crate::history::{Findings, Violation};
 use crate::protocol::membership::{IsrProfile, JoinRule};
 use crate::protocol::profile::{Defect, Profile};
 
@@ -100,7 +101,7 @@ pub(crate) fn fixes(original: &Profile, fixed: &Profile) -> Vec<Cause> {
 mod tests {
     use super::*;
     use crate::engine::SimTime;
-    use crate::history::Cause::{DiskLoss, Unknown};
+    use crate::event::Cause::{DiskLoss, Unknown};
     use crate::properties::Property;
 
     const FIRST: Cause = Cause::Defect(Defect::ForgottenProposal);

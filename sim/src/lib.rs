@@ -11,13 +11,22 @@
 //!
 //! This crate reads and writes no files, and does not know which Kafka version has which rule.
 
-pub mod cluster;
+mod clients;
 mod confirm;
 pub mod engine;
+mod environment;
+pub mod event;
+mod hardware;
 pub mod history;
 pub mod interval;
-pub mod invariant;
+mod monitor;
 mod simulation;
+pub mod spec;
+pub mod summary;
+mod timestamps;
+mod view;
+mod world;
 
 pub use isrlab_protocol::{self as protocol, properties};
 pub use simulation::{SelfCheckFailure, Simulation};
+pub use world::{Overload, RunEnd, RunOptions};

@@ -1,13 +1,14 @@
 //! A cluster together with the checker of its history.
 
-use crate::cluster::{
-    Cluster, ClusterSpec, CutShort, NoObserver, Observer, RunEnd, RunOptions, RunSummary,
-    SpecError, Tee,
-};
 use crate::confirm::{confirm_causes, fixes};
 use crate::engine::SimTime;
+use crate::event::{NoObserver, Observer, Tee};
 use crate::history::{CheckerConfig, HistoryChecker, Outages, Violation};
-use crate::invariant::Invariant;
+use crate::spec::invariant::Invariant;
+use crate::spec::{ClusterSpec, SpecError};
+use crate::summary::{CutShort, RunSummary};
+use crate::world::Cluster;
+use crate::{RunEnd, RunOptions};
 
 /// One run of a cluster. A clone produces the same future events as the original.
 #[derive(Clone)]

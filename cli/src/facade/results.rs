@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use isrlab_runner::{Check, CheckTotal, Outcome, Plan, RunRecord};
 use isrlab_scenarios::similar_metrics;
-use isrlab_sim::cluster::metric::{METRICS, MetricValue, Unit};
+use isrlab_sim::summary::metric::{METRICS, MetricValue, Unit};
 
 use super::error::Error;
 

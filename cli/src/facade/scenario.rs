@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicBool;
 use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes};
-use isrlab_sim::cluster::Observer;
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::Observer;
 use isrlab_sim::protocol::membership::IsrRule;
 
 use super::error::Error;

@@ -1,9 +1,10 @@
 //! Replays scenarios that a model check saved.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Observer, RunOptions, RunSummary};
+use isrlab_sim::event::Observer;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 
 pub(crate) use crate::command::results;
 

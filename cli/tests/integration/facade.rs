@@ -7,7 +7,7 @@ use isrlab::event::{Event, Interest, NoObserver, Observer, SimDuration, SimTime}
 use isrlab::model::{Checker, Model, Property};
 use isrlab::rule::IsrRule;
 use isrlab::{Error, ModelCheck, Results, Scenario};
-use isrlab_sim::cluster::METRICS;
+use isrlab_sim::summary::METRICS;
 use serde_json::json;
 
 use crate::common::Lab;

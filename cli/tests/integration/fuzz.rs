@@ -1,6 +1,6 @@
 //! `isrlab fuzz` as a command. `parts.rs` tests resuming.
 
-use isrlab_sim::cluster::Condition;
+use isrlab_sim::event::Condition;
 
 use crate::common::*;
 

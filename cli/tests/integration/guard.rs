@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Event, Interest, METRICS, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, Interest, Observer};
+use isrlab_sim::summary::METRICS;
+use isrlab_sim::{RunOptions, Simulation};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use snapbox::{assert_data_eq, file};

@@ -5,8 +5,8 @@ use isrlab_models::isr::{
     Witness, exact_bound, scenario, verify,
 };
 use isrlab_scenarios::{ExpectationObserver, Status};
-use isrlab_sim::cluster::{Event, Interest, Observer, Step, StepKind};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
 use isrlab_sim::protocol::IsrProfile;
 
 use crate::common::Lab;

@@ -5,8 +5,7 @@ use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
     CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, Statistic, run,
 };
-use isrlab_sim::cluster::NoObserver;
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::{Cause, NoObserver};
 
 use crate::common::{Got, Lab, unwrapped};
 

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
+use isrlab_sim::{RunOptions, Simulation};
 
 use crate::gate::{lab, run_in};
 use crate::true_lag::metrics;

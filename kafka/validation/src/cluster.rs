@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use isrlab_sim::cluster::spec::TopicSpec;
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::TopicSpec;
 
 use crate::build::files;
 use crate::cards::Cards;

@@ -1,7 +1,7 @@
 //! Finds the signs that the machine was too slow for a run. Times are milliseconds since the start of the scenario.
 
-use isrlab_sim::cluster::spec::{FaultKind, Node};
 use isrlab_sim::history::Findings;
+use isrlab_sim::spec::{FaultKind, Node};
 
 use crate::driver::Applied;
 use crate::plan::{Plan, early_wait_ms};

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef};
 
 use crate::clients::Clients;
 use crate::faults::is_admin_action;

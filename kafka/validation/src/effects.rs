@@ -1,7 +1,7 @@
 //! Finds what became of each fault on the real cluster.
 
 use isrlab_kafka::logs::{Logs, parse_time};
-use isrlab_sim::cluster::spec::FaultTrigger;
+use isrlab_sim::spec::FaultTrigger;
 
 use crate::driver::Applied;
 use crate::history::Observations;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::LoadError;
 use isrlab_sim::SelfCheckFailure;
-use isrlab_sim::cluster::SpecError;
+use isrlab_sim::spec::SpecError;
 
 /// A result whose error is that of this crate by default.
 pub type Result<T, E = Error> = std::result::Result<T, E>;

@@ -1,7 +1,7 @@
 //! Queries about the faults of a scenario.
 
-use isrlab_sim::cluster::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec};
 
 use crate::recording::FaultStart;
 use crate::{Error, Result};

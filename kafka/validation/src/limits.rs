@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec, ConsumerSpec, ThrottleSide};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::{BrokerSpec, ClusterSpec, ConsumerSpec, ThrottleSide};
 
 /// Whether throughput decides the result, so that totals are compared in place of single events.
 pub(crate) fn is_about_capacity(spec: &ClusterSpec) -> bool {

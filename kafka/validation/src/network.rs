@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, Node};
 use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
+use isrlab_sim::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, Node};
 
 use crate::faults::is_network_fault;
 use crate::proxy::{Gate, Message};

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{ClientLibrary, Settings};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::clock::TimestampUnit;
-use isrlab_sim::cluster::spec::{
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
+use isrlab_sim::history::{CheckerConfig, Findings};
+use isrlab_sim::protocol::client::OffsetReset;
+use isrlab_sim::spec::clock::TimestampUnit;
+use isrlab_sim::spec::{
     BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FaultTrigger, Node, PartitionRef,
     PartitionStart, Retention, TimerPhases,
 };
-use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
-use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{CheckerConfig, Findings, RecordEvent};
-use isrlab_sim::protocol::client::OffsetReset;
+use isrlab_sim::{RunOptions, Simulation};
 use serde::Serialize;
 
 use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_admin_action, is_network_fault};

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_runner::{Cell, Check, CheckKind, RunError, RunRecord, Status, simulate};
-use isrlab_sim::cluster::spec::TimerPhases;
-use isrlab_sim::cluster::{Change, ClusterSpec, Event, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Cause, Recovery, Violation};
+use isrlab_sim::event::{Cause, Change, Event, Observer};
+use isrlab_sim::history::{Recovery, Violation};
 use isrlab_sim::properties::Property;
+use isrlab_sim::spec::{ClusterSpec, TimerPhases};
+use isrlab_sim::summary::RunSummary;
 
 use crate::metadata::{PartitionMetadata, PartitionState};
 use crate::network::hide_socket_buffers;
@@ -241,7 +242,7 @@ impl<'a> Trigger<'a> {
 
     /// Whether a partition only waits for the controller: for an election, or for the end of a reassignment.
     fn is_stuck(&self, run: &RealRun) -> bool {
-        use isrlab_sim::cluster::BrokerChangeKind::{Fenced, Unfenced};
+        use isrlab_sim::event::BrokerChangeKind::{Fenced, Unfenced};
         let settled = run.start_ms + self.cell.spec.duration.as_millis() as i64 - SETTLED_MS;
         let changes = run
             .logs
@@ -345,7 +346,7 @@ mod tests {
     use isrlab_kafka::logs::Logs;
     use isrlab_runner::Plan;
     use isrlab_scenarios::Scenario;
-    use isrlab_sim::history::Evaluation;
+    use isrlab_sim::event::Evaluation;
 
     use super::*;
     use crate::FaultResult;

@@ -9,14 +9,15 @@ use isrlab_checker::retrace;
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Trace};
 use isrlab_scenarios::file::{BrokerRef, Duration, Expect, Fault, FaultKind, ScenarioFile};
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Scenario};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::MessageKind;
-use isrlab_sim::cluster::{NoObserver, PropertyHistory, RunOptions};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::NoObserver;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::properties::Property;
+use isrlab_sim::spec::MessageKind;
+use isrlab_sim::summary::PropertyHistory;
+use isrlab_sim::{RunOptions, Simulation};
 use itertools::Itertools;
 
 use super::model::{Action, Cluster};

@@ -9,8 +9,8 @@
 use std::fmt;
 
 use isrlab_checker::PropertyInfo;
-use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::properties::{Property, Subject};
+use isrlab_sim::spec::invariant::StateQuantity;
 
 use self::Counter::*;
 use super::custom::OwnInvariant;

@@ -7,9 +7,9 @@ use std::hash::{Hash, Hasher};
 
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::protocol::membership::{Clause, IsrRule, LagLimits, RuleQuantity};
 use isrlab_sim::protocol::{Profile, TimeMs};
+use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use itertools::Itertools;
 
 use super::analysis::{Analysis, Compared, Threshold};

@@ -2,8 +2,8 @@
 //!
 //! There is always a leader. `faults` is the number of followers that are not diligent.
 
-use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::protocol::{LeaderSettings, TimeMs};
+use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 
 use super::setting::Setting;
 use super::state::{State, expand};

@@ -9,8 +9,8 @@ use isrlab_scenarios::file::{
     Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
+use isrlab_sim::spec::invariant::StateQuantity;
 
 use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot, TimedEvent};
 use super::setting::{Setting, Start};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use isrlab_scenarios::ALLOW_ALL;
-use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
 use isrlab_sim::protocol::{NewLeaderReset, Profile};
+use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, iproduct};
 
 use super::counter::Counter;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use isrlab_checker::{StopReason, Verdict};
-use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::IsrProfile::*;
+use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
 use super::counter::Counter;

@@ -4,14 +4,14 @@ use isrlab_models::isr::{
     Action, Behaviour, Expanded, Leader, Setting, Start, State, compress, initial_states,
     is_enabled, profile_of, step,
 };
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{
+use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
+use isrlab_sim::protocol::IsrProfile;
+use isrlab_sim::spec::{
     Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec,
     PartitionSpec, PartitionStart, ProducerSpec, TimerPhases, TopicSpec,
 };
-use isrlab_sim::cluster::{Event, Interest, Observer, RunOptions, Step, StepKind};
-use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::protocol::IsrProfile;
+use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
 
 /// A cluster of the kind that the model is about: one partition, times in whole milliseconds, but
@@ -71,18 +71,16 @@ impl Shape {
         };
         // The request takes no time, so that the first fetch is where it is put; the answer does.
         for (index, round_trip) in self.round_trips_ms.into_iter().enumerate().take(followers) {
-            links
-                .overrides
-                .push(isrlab_sim::cluster::spec::LinkOverride {
-                    name: format!("follower-{}", index + 1),
-                    client: isrlab_sim::cluster::spec::LinkEnd::Broker(index as i32 + 2),
-                    broker: None,
-                    link: LinkSpec {
-                        request_latency: Distribution::Constant(SimDuration::ZERO),
-                        response_latency: Distribution::Constant(ms(round_trip)),
-                        bandwidth: None,
-                    },
-                });
+            links.overrides.push(isrlab_sim::spec::LinkOverride {
+                name: format!("follower-{}", index + 1),
+                client: isrlab_sim::spec::LinkEnd::Broker(index as i32 + 2),
+                broker: None,
+                link: LinkSpec {
+                    request_latency: Distribution::Constant(SimDuration::ZERO),
+                    response_latency: Distribution::Constant(ms(round_trip)),
+                    bandwidth: None,
+                },
+            });
         }
         let pause = |(index, (at, length)): (usize, (u64, u64))| FaultSpec {
             name: format!("pause-{index}"),

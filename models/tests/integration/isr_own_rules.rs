@@ -11,9 +11,9 @@ use isrlab_models::isr::{
 };
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
-use isrlab_sim::invariant::Observed;
 use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::protocol::expression::Expression;
+use isrlab_sim::spec::invariant::Observed;
 
 use crate::isr_bounds::UNBOUNDED;
 

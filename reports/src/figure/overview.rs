@@ -2,7 +2,7 @@
 //!
 //! A record is *offered* when the application passes it to a producer.
 
-use isrlab_sim::cluster::Resource;
+use isrlab_sim::event::Resource;
 use isrlab_sim::history::Interval;
 use itertools::Itertools;
 

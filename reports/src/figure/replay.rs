@@ -1,7 +1,7 @@
 //! Rows over virtual time: the form that all figures of a replay have.
 
-use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
 use super::model::{Figure, Panel, Row};

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_runner::{CellResult, Results, Statistic};
-use isrlab_sim::cluster::metric::Unit;
+use isrlab_sim::summary::metric::Unit;
 use itertools::Itertools;
 
 use super::chart::heat;

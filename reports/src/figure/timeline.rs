@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use isrlab_kafka::logs::{Logs, NO_LEADER, format_time};
-use isrlab_sim::cluster::ReplicaSample;
+use isrlab_sim::event::ReplicaSample;
 use isrlab_sim::protocol::{IsrProfile, TimeMs};
 use itertools::Itertools;
 

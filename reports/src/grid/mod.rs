@@ -4,7 +4,7 @@ mod quantity;
 
 use isrlab_runner::stats::Interval;
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic};
-use isrlab_sim::cluster::MetricId;
+use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::Quantity;
 

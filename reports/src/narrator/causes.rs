@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use isrlab_scenarios::file::Fault;
-use isrlab_sim::cluster::BrokerChangeKind::{self, *};
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
-use isrlab_sim::cluster::{
-    Change, ClusterSpec, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
-    RunSummary, Unavailability,
+use isrlab_sim::event::BrokerChangeKind::{self, *};
+use isrlab_sim::event::{
+    Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange, Removal,
+    Unavailability,
 };
-use isrlab_sim::history::{Allowance, Removal};
 use isrlab_sim::protocol::{IsrProfile, ProduceError};
+use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
+use isrlab_sim::summary::RunSummary;
 
 use super::kafka_errors::explain_produce_error;
 use crate::human::{count, counted, duration, ms, time};

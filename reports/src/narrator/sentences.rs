@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::file::FaultKind;
-use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Change, IsrAuthor, IsrChangeKind, Truncation,
-};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{Batch, Cause, Evidence, Removal};
+use isrlab_sim::event::{
+    Batch, BrokerChange, BrokerChangeKind, Cause, Change, Evidence, IsrAuthor, IsrChangeKind,
+    Removal, Truncation,
+};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;

@@ -1,8 +1,9 @@
 //! Finished runs with their logs.
 
 use isrlab_runner::{Cell, Run, RunRecord};
-use isrlab_sim::cluster::{ClusterSpec, ReadAt, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::{ReadAt, RunSummary};
 
 use super::incidents::Incident;
 use super::log::RunLog;

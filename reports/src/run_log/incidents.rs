@@ -8,17 +8,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use isrlab_sim::cluster::BrokerChangeKind::{
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Resumed, ShuttingDown, Stopped, Unfenced,
 };
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
-use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Change, ClusterSpec, IsrCause, IsrChangeKind, Resource,
-    RunSummary, WaitEnd,
+use isrlab_sim::event::{
+    BrokerChange, BrokerChangeKind, Change, IsrCause, IsrChangeKind, Resource,
 };
-use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
+use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
+use isrlab_sim::summary::{RunSummary, WaitEnd};
 use itertools::{Itertools, izip};
 
 use super::log::{BURST_GAP, RunLog};

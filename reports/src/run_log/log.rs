@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::spec::Node;
-use isrlab_sim::cluster::{Change, Event, Interest, Observer, ReplicaSample, Sample, SentMessage};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{
+    Change, Event, Interest, Observer, RecordEvent, ReplicaSample, Sample, SentMessage,
+};
 use isrlab_sim::protocol::{Offset, TimeMs};
+use isrlab_sim::spec::Node;
 
 use super::downsampler::Downsampler;
 use super::series::Series;

@@ -4,7 +4,7 @@
 //! So changes have their serialised form, in which an unknown field is null.
 
 use isrlab_kafka::logs::{Logs, NO_LEADER, Name};
-use isrlab_sim::cluster::IsrChangeKind::{Expand, Shrink};
+use isrlab_sim::event::IsrChangeKind::{Expand, Shrink};
 use itertools::Itertools;
 use serde_json::{Value, json};
 

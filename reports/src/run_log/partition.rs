@@ -1,7 +1,8 @@
 //! The history of each partition and fault, derived from the changes. Times are nanoseconds.
 
-use isrlab_sim::cluster::{Change, IsrChangeKind, RunSummary, Unavailability};
+use isrlab_sim::event::{Change, IsrChangeKind, Unavailability};
 use isrlab_sim::history::Timeline;
+use isrlab_sim::summary::RunSummary;
 
 use super::log::RunLog;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::{BatchOutcome, FULL, LagSample, Resource, TimestampCheck, Utilisation};
+use isrlab_sim::event::{BatchOutcome, FULL, LagSample, Resource, TimestampCheck, Utilisation};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::{Change, Event};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Batch, Cause, Evidence, RecordEvent, Replica, Span};
+use isrlab_sim::event::{Batch, Cause, Change, Event, Evidence, RecordEvent, Replica, Span};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Offset, ProduceError};
 

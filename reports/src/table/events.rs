@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use isrlab_sim::cluster::Change;
+use isrlab_sim::event::Change;
 use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -3,7 +3,7 @@
 use isrlab_runner::Plan;
 use isrlab_runner::folder::CommandKind;
 use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::METRICS;
+use isrlab_sim::summary::METRICS;
 
 use super::format::text_field;
 

@@ -2,7 +2,7 @@
 
 use isrlab_runner::PROPORTIONS;
 use isrlab_scenarios::markdown::{code, table};
-use isrlab_sim::cluster::{METRICS, ReadAt};
+use isrlab_sim::summary::{METRICS, ReadAt};
 use itertools::Itertools;
 
 use super::events::kinds;

@@ -2,7 +2,7 @@
 
 use isrlab_runner::stats::{Moments, Quantiles};
 use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunRecord, Statistic, Status};
-use isrlab_sim::cluster::{METRICS, MetricValue};
+use isrlab_sim::summary::{METRICS, MetricValue};
 use schemars::JsonSchema;
 use serde::Serialize;
 

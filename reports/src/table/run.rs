@@ -1,10 +1,11 @@
 //! The tables of one run. Rows are written as their events arrive, so no limit cuts them short.
 
 use isrlab_runner::{Cell, RunError};
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, LagParts, TimestampCheck};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{BatchOutcome, Event, LagParts, TimestampCheck};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
+use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;

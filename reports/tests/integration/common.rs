@@ -13,14 +13,16 @@ use isrlab_runner::{
     Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
 };
 use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::cluster::{
-    Change, ClusterSpec, Event, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
-    IsrChangeReplica, NoObserver, Observer, ReplicaSample, RunSummary, Sample, Tee,
-};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
+use isrlab_sim::event::{
+    Cause, Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
+    NoObserver, Observer, ReplicaSample, Sample, Tee,
+};
+use isrlab_sim::history::{Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, TimeMs};
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::{Exercised, RunSummary};
 
 /// A cluster of three brokers with one topic.
 pub(crate) const DEMO: &str = r#"

@@ -4,9 +4,8 @@ use isrlab_reports::narrator::{LoggedRun, Weight, explain};
 use isrlab_reports::run_log::RunLog;
 use isrlab_runner::layout::Layout;
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Event, Interest, Observer};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{Event, Interest, Observer, RecordEvent};
 
 /// Reports a retry of the first batch as acknowledged, right after its append.
 struct EarlyAcknowledgement(RunLog);

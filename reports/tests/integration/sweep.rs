@@ -4,8 +4,8 @@ use std::sync::atomic::AtomicBool;
 
 use isrlab_runner::{CheckKind, ExitCode, Plan, Seeds, Status};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::properties::Property;
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::{assert_has, control, run, scripted, summary, varied, violating};
 

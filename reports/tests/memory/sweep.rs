@@ -1,6 +1,6 @@
 //! The memory of a sweep does not grow with the number of its runs.
 
-use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::{plan, scripted, summary, varied};
 use crate::{EXCLUSIVE, allocator};

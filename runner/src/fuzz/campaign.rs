@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use isrlab_scenarios::file::Fuzz;
 use isrlab_scenarios::{LoadError, Scenario};
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 

@@ -12,9 +12,9 @@ use std::sync::{Arc, OnceLock};
 
 use isrlab_scenarios::LoadError;
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_sim::cluster::{AbstractState, ClusterSpec, Event, Interest, Observer};
 use isrlab_sim::engine::{SimTime, Stream};
-use isrlab_sim::history::Evidence;
+use isrlab_sim::event::{AbstractState, Event, Evidence, Interest, Observer};
+use isrlab_sim::spec::ClusterSpec;
 use serde::{Deserialize, Serialize};
 
 /// [`Corpus::choose`] draws from at least this many entries.

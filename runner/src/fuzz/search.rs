@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_sim::cluster::{AbstractState, Condition};
+use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use serde::Serialize;
 

@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::Expectation;
 use isrlab_scenarios::file::Fuzz;
-use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::metric::Component;
-use isrlab_sim::cluster::spec::{Arrivals, BrokerRef, FaultKind, Partitioner};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::membership::CaughtUpRule;
+use isrlab_sim::spec::{Arrivals, BrokerRef, ClusterSpec, FaultKind, Partitioner};
+use isrlab_sim::summary::metric::Component;
 
 use crate::Cell;
 use crate::layout::Layout;
@@ -105,7 +104,7 @@ fn needs_all_partitions(expectation: &Expectation, spec: &ClusterSpec) -> Option
     // Without metrics it is about the events of one partition.
     let mut needs_all = expectation.metrics().is_empty();
     for metric in expectation.metrics() {
-        use isrlab_sim::cluster::MetricId::*;
+        use isrlab_sim::summary::MetricId::*;
         let highest = expectation.bounds(metric.id).map(|it| it.1);
         needs_all |= match metric.id {
             _ if metric.needs == Component::Controller => true,

@@ -1,7 +1,8 @@
 //! Passes that remove records, partitions and brokers.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, ListedBroker, Node, Rate, ScenarioFile};
-use isrlab_sim::cluster::{NoObserver, ReadAt};
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::summary::ReadAt;
 
 use super::{Margin, Search};
 use crate::layout::Layout;

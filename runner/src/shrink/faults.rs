@@ -1,8 +1,8 @@
 //! Passes that remove faults, or replace them with plainer ones.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, Node};
-use isrlab_sim::cluster::{Change, Event, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Change, Event, Observer};
 
 use super::{Margin, Search};
 

@@ -16,8 +16,8 @@ use std::ops::Range;
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
-use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::invariant::Invariant;
 use oracle::Oracle;
 pub use oracle::checks;
 use search::{Margin, Search};

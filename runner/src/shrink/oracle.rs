@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{NoObserver, RunSummary};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::summary::RunSummary;
 
 use super::{RUNS_MAX, Size};
 use crate::panic::{Panic, catch_panic};

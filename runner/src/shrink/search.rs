@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
+use isrlab_sim::event::Observer;
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::RunSummary;
 
 use super::{Pass, RUNS_MAX};
 use crate::folder::digest;

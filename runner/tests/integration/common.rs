@@ -5,15 +5,15 @@ use std::fmt;
 use isrlab_runner::fuzz::{Corpus, Generator, random_cluster};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{
-    Change, ClusterSpec, Event, Interest, IsrChange, Observer, ReplicaSample, RunEnd, RunOptions,
-    RunSummary,
-};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{Cause, Evidence, RecordEvent};
+use isrlab_sim::event::{
+    Cause, Change, Event, Evidence, Interest, IsrChange, Observer, RecordEvent, ReplicaSample,
+};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{IsrProfile, Offset, Profile};
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;

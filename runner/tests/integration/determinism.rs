@@ -2,8 +2,8 @@
 
 use isrlab_runner::fuzz::Coverage;
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Event, Interest, NoObserver, Observer, Tee};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Event, Interest, NoObserver, Observer, Tee};
 use proptest::prelude::*;
 
 use crate::common::*;

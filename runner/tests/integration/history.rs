@@ -2,8 +2,8 @@
 //! protocol broken on purpose.
 
 use isrlab_scenarios::file::FaultKind;
-use isrlab_sim::cluster::NoObserver;
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::event::NoObserver;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::Defect;

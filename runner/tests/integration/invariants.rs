@@ -1,8 +1,8 @@
 //! No self-check fails, and the counts of a run agree with its events.
 
 use isrlab_scenarios::file::FaultKind;
-use isrlab_sim::cluster::{IsrChangeKind, NoObserver, RunSummary};
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::{Cause, IsrChangeKind, NoObserver};
+use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
 use crate::common::*;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::spec::{BrokerSpec, MachineSpec};
+use isrlab_sim::spec::{BrokerSpec, MachineSpec};
 use itertools::Itertools;
 
 use super::{check_order, clock, set};

@@ -5,11 +5,11 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, ClientHost, ConsumerSpec, ProducerSpec};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::client::{ProducerSettings, Stickiness};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
+use isrlab_sim::spec::{self, ClientHost, ConsumerSpec, ProducerSpec};
 use itertools::Itertools;
 
 use super::{Blueprint, InputFiles, claim_name, clock, mirror, or_millis, set, settings, storage};

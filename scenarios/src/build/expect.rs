@@ -1,14 +1,14 @@
 //! The `[[expect]]` tables.
 
-use isrlab_sim::cluster::metric::Component;
-use isrlab_sim::cluster::spec::PartitionRef;
-use isrlab_sim::cluster::{METRICS, Metric, PropertyHistory};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
 use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::spec::PartitionRef;
+use isrlab_sim::summary::metric::Component;
+use isrlab_sim::summary::{METRICS, Metric, PropertyHistory};
 use itertools::Itertools;
 
 use super::{Blueprint, check_order, check_replica, find};

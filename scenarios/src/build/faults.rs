@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, FaultSpec, LinkEnd, ThrottleSide, Trigger};
+use isrlab_sim::spec::{self, FaultSpec, LinkEnd, ThrottleSide, Trigger};
 use itertools::Itertools;
 
 use super::{

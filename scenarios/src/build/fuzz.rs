@@ -1,7 +1,7 @@
 //! Checks the `[fuzz]` table.
 
-use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::ClusterSpec;
 
 use super::Blueprint;
 use crate::diagnostic::Problem;

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{LagSpec, ShareGroupSpec};
+use isrlab_sim::spec::{LagSpec, ShareGroupSpec};
 
 use super::{Blueprint, claim_name, or_millis, rising_times};
 use crate::diagnostic::Problem;

@@ -1,7 +1,7 @@
 //! The `[link.NAME]` tables.
 
-use isrlab_sim::cluster::spec::{LinkEnd, LinkOverride, LinkSpec, LinksSpec, RackLink};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::{LinkEnd, LinkOverride, LinkSpec, LinksSpec, RackLink};
 
 use super::{Blueprint, mirror, set};
 use crate::diagnostic::Problem;

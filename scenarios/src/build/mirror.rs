@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_sim::cluster::spec::{
-    Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef, Partitioner,
-    ProducerSpec,
-};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::ClientProfile;
+use isrlab_sim::spec::{
+    Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef, Partitioner,
+    ProducerSpec,
+};
 use itertools::Itertools;
 
 use super::{Blueprint, or_millis, settings};

@@ -28,16 +28,16 @@ mod topics;
 use std::collections::{BTreeSet, HashSet};
 
 pub(crate) use expect::Origin;
-use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::cluster::spec::{
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::OUTAGE_THRESHOLD;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::spec::clock::ClockSpec;
+use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::{
     BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TimerPhases,
     TopicSpec, replicas_ever,
 };
-use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::OUTAGE_THRESHOLD;
-use isrlab_sim::invariant::Invariant;
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 pub use recorded::InputFile;
 pub(crate) use recorded::InputFiles;

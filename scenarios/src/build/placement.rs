@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::spec::BrokerSpec;
+use isrlab_sim::spec::BrokerSpec;
 
 /// Returns the broker ids of the replicas of some partitions; `None` if the brokers have no racks.
 ///

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
+use isrlab_sim::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
 use serde::Deserialize;
 
 use super::{Blueprint, InputFiles};

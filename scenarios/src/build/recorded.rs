@@ -9,8 +9,8 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use isrlab_sim::cluster::spec::RecordedArrival;
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::RecordedArrival;
 
 use super::check_order;
 use crate::diagnostic::Problem;

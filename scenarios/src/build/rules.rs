@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use isrlab_sim::cluster::spec::FaultSpec;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::history::Cause;
-use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::expression::{Expression, Unit};
 use isrlab_sim::protocol::membership::{Clause, ExpressionRule, IsrRule, RuleQuantity};
 use isrlab_sim::protocol::{IsrProfile, Profile};
+use isrlab_sim::spec::FaultSpec;
+use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use itertools::Itertools;
 
 use super::claim_name;

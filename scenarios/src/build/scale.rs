@@ -3,8 +3,8 @@
 //! Only the producers' specifications change, so the run takes the same code paths. The bytes per
 //! second stay the same, and no request is larger than one that the exact producer could send.
 
-use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec, Partitioner, ProducerSpec, TimerPhases};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::spec::{Arrivals, ClusterSpec, Partitioner, ProducerSpec, TimerPhases};
 
 use crate::file::LoadScale;
 

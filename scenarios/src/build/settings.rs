@@ -1,7 +1,7 @@
 //! The `[settings]` table.
 
-use isrlab_sim::cluster::spec::ReplicationSettings;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ReplicationSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

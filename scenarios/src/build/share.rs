@@ -4,10 +4,10 @@
 //! `share.*` in `[[share-group]]`, `group.share.*` in `[[share-group]]`, `share.*` in `[settings]`,
 //! and `group.share.*` in `[settings]`.
 
-use isrlab_sim::cluster::spec::{ClusterSpec, ShareGroupSpec};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
+use isrlab_sim::spec::{ClusterSpec, ShareGroupSpec};
 
 use super::{Blueprint, set, settings};
 use crate::diagnostic::Problem;

@@ -1,8 +1,8 @@
 //! The stored records and the retention of topics.
 
-use isrlab_sim::cluster::spec::{ClusterSpec, Retention, StorageSpec};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
+use isrlab_sim::spec::{ClusterSpec, Retention, StorageSpec};
 
 use super::{Blueprint, set};
 use crate::diagnostic::Problem;

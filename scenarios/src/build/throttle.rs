@@ -1,7 +1,7 @@
 //! Replication throttles (KIP-73): the replicas that they apply to.
 
-use isrlab_sim::cluster::spec::{ClusterSpec, ThrottleSide, ThrottledReplica};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::{ClusterSpec, ThrottleSide, ThrottledReplica};
 
 use super::Blueprint;
 use crate::diagnostic::Problem;

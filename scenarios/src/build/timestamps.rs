@@ -1,12 +1,12 @@
 //! The timestamp policy of each topic, from the profile, `[settings]` and `[[topic]]`.
 
-use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::cluster::metric::{Component, Metric};
-use isrlab_sim::cluster::spec::{SETTLING_MAX, TopicSpec};
 use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
 };
 use isrlab_sim::protocol::{Profile, TimeMs};
+use isrlab_sim::spec::clock::ClockSpec;
+use isrlab_sim::spec::{SETTLING_MAX, TopicSpec};
+use isrlab_sim::summary::metric::{Component, Metric};
 use itertools::Itertools;
 
 use super::Blueprint;

@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{
+use isrlab_sim::protocol::ReplicaSet;
+use isrlab_sim::spec::{
     EarlierFollower, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec,
 };
-use isrlab_sim::protocol::ReplicaSet;
 
 use super::{Blueprint, claim_name, placement};
 use crate::diagnostic::Problem;

@@ -1,8 +1,8 @@
 //! Compares the changes of a partition with the `events` of an expectation.
 
-use isrlab_sim::cluster::metric::Premise;
-use isrlab_sim::cluster::{Change, IsrChangeKind};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Change, IsrChangeKind};
+use isrlab_sim::summary::metric::Premise;
 use itertools::Itertools;
 
 use super::{Status, failure};

@@ -3,11 +3,11 @@
 //! A condition fails if it is false for the values that count. It holds only if the run proves it.
 //! So neither `!` nor arithmetic can turn a missing value into a pass.
 
-use isrlab_sim::cluster::RunSummary;
-use isrlab_sim::cluster::metric::{self, Metric, MetricId, MetricValue, Reading};
 use isrlab_sim::history::Outages;
 use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricValue, Reading};
 use itertools::Itertools;
 
 use super::margin::{Margin, margins};

@@ -7,13 +7,14 @@ mod observer;
 mod sample;
 
 pub(crate) use events::{EventCheck, Series};
-use isrlab_sim::cluster::metric::{Metric, MetricId, Premise};
-use isrlab_sim::cluster::{ReadAt, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Cause, Violation};
+use isrlab_sim::event::Cause;
+use isrlab_sim::history::Violation;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Operator};
+use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
+use isrlab_sim::summary::{ReadAt, RunSummary};
 pub use margin::Margin;
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::{Event, Observer};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, Observer};
 use isrlab_sim::protocol::Profile;
 
 use super::sample::SampleResult;

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use isrlab_sim::cluster::{Event, LagParts, LagSample, Sample};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, LagParts, LagSample, Sample};
 use isrlab_sim::interval::Interval;
 use isrlab_sim::protocol::expression::{Quantity, Unit};
 use itertools::Itertools;

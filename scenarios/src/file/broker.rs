@@ -1,6 +1,6 @@
 //! The `[machine]` and `[[broker]]` tables.
 
-use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::spec::clock::ClockSpec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,9 +1,9 @@
 //! The `[[fault]]` tables.
 
-use isrlab_sim::cluster::spec::REPLICAS_MAX;
-pub use isrlab_sim::cluster::spec::{FaultKind, FaultTrigger, MessageKind};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::named_enum;
+use isrlab_sim::spec::REPLICAS_MAX;
+pub use isrlab_sim::spec::{FaultKind, FaultTrigger, MessageKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

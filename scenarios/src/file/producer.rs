@@ -1,9 +1,9 @@
 //! The `[[producer]]` tables.
 
-use isrlab_sim::cluster::clock::ClockSpec;
-pub use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::named_enum;
+use isrlab_sim::spec::clock::ClockSpec;
+pub use isrlab_sim::spec::clock::TimestampUnit;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,6 @@
 //! Values with their own syntax: rates, names and references. Those of settings are in
 //! [`isrlab_sim::protocol::value`].
 
-pub use isrlab_sim::cluster::spec::Wait;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::Compression;
@@ -14,6 +13,7 @@ use isrlab_sim::protocol::value::{
     parse_duration,
 };
 use isrlab_sim::protocol::{Profile, scalar};
+pub use isrlab_sim::spec::Wait;
 
 /// Kafka's rule for topic names. It applies to all names in a scenario.
 pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,249}$";

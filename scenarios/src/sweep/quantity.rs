@@ -1,7 +1,7 @@
 //! A value of an axis, parsed as a number with a unit.
 
-use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::summary::MetricValue;
 
 use crate::file::{Rate, parse_size};
 

@@ -1,7 +1,8 @@
 //! Cancelled reassignments, requested elections and changes of `min.insync.replicas`.
 
-use isrlab_sim::cluster::ReadAt;
-use isrlab_sim::history::{Allowance, Recovery};
+use isrlab_sim::event::Allowance;
+use isrlab_sim::history::Recovery;
+use isrlab_sim::summary::ReadAt;
 
 use crate::fault_runs::{Run, run, run_text, text};
 
@@ -201,7 +202,7 @@ fn a_second_reassignment_can_keep_the_first_ones_removals() {
 
 #[test]
 fn each_election_names_its_cause() {
-    use isrlab_sim::cluster::IsrAuthor;
+    use isrlab_sim::event::IsrAuthor;
 
     use crate::fault_runs::{run_text, text};
 

@@ -1,9 +1,10 @@
 //! Cards, disks, links between racks and socket buffers. Each figure follows from arithmetic.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, Observer, ReadAt, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Change, Event, Observer};
+use isrlab_sim::summary::{ReadAt, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
 
 /// The share of a card that is left after the headers.
 const PAYLOAD: f64 = 1_448.0 / 1_514.0;

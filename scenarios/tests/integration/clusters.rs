@@ -1,13 +1,13 @@
 //! The cluster specification that a scenario produces.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, FaultKind, LinkEnd, LinkSpec, PartitionStart, Partitioner,
-    ProducerSpec,
-};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
+use isrlab_sim::spec::{
+    Arrivals, BrokerSpec, ClusterSpec, FaultKind, LinkEnd, LinkSpec, PartitionStart, Partitioner,
+    ProducerSpec,
+};
 
 fn spec_under(text: &str, profile: &str) -> ClusterSpec {
     let text = format!("title = \"T\"\nduration = \"10s\"\n{text}");

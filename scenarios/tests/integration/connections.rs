@@ -1,6 +1,6 @@
 //! Machines without power, attempts to connect, and the backoff of fetchers.
 
-use isrlab_sim::cluster::{METRICS, RunSummary};
+use isrlab_sim::summary::{METRICS, RunSummary};
 
 use crate::fault_runs::{run, run_text, text};
 

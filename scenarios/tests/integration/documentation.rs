@@ -20,7 +20,7 @@ fn the_page_about_versions_is_up_to_date() {
 
 #[test]
 fn every_property_and_cause_is_documented() {
-    use isrlab_sim::history::Cause;
+    use isrlab_sim::event::Cause;
     use isrlab_sim::properties::Property;
     let page = include_str!("../../../docs/reference/verdicts.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()

@@ -2,11 +2,10 @@
 
 use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::RunOptions;
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, LinkSpec, Node};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::controller::ControllerRules;
+use isrlab_sim::spec::{BrokerRef, FaultKind, FaultSpec, LinkSpec, Node};
+use isrlab_sim::{RunOptions, Simulation};
 
 const KILLED: &str = r#"title = "T"
 duration = "40s"

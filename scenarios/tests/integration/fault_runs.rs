@@ -1,9 +1,10 @@
 //! Runs a small cluster with faults, and records when they began.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, IsrAuthor, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Change, Event, IsrAuthor, Observer};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 
 /// Three of four brokers have a replica. Its producer sends with `acks=all`.
 const CLUSTER: &str = r#"title = "T"

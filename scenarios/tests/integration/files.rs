@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use isrlab_scenarios::{FILE_BYTES_MAX, Position, Scenario};
-use isrlab_sim::cluster::spec::{Arrivals, RecordedArrival};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::{Arrivals, RecordedArrival};
 
 fn message(path: &Path) -> String {
     Scenario::from_path(path, false).unwrap_err().to_string()

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::Status::{Held, NotTested, Violated};
 use isrlab_scenarios::{Axis, ExpectationObserver, RuleFile, Scenario, Verdict};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{RunOptions, RunSummary};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 
 fn path(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))

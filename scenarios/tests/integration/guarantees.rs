@@ -1,11 +1,11 @@
 //! Which guarantees a run evaluates, and the premises of those of KAFKA-4485.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
-use isrlab_sim::history::Cause;
-use isrlab_sim::history::Evaluation::{self, Held, Violated};
+use isrlab_sim::event::Evaluation::{self, Held, Violated};
+use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_sim::properties::Property::{self, *};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 
 /// A record arrives every 10 ms, and a fetch has a round trip of 40 ms. So no fetch starts at the log end.
 const BUSY: &str = r#"title = "A busy partition"

@@ -4,13 +4,11 @@
 //! the ISR every 5 s, and reaches the controller in 1 ms.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{
-    Event, InvariantResult, InvariantViolation, NoObserver, Observer, RunOptions, RunSummary,
-    Sample,
-};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{Event, NoObserver, Observer, Sample};
 use isrlab_sim::protocol::TimeMs;
+use isrlab_sim::summary::{InvariantResult, InvariantViolation, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
 
 const CLUSTER: &str = r#"title = "T"
 duration = "60.4s"

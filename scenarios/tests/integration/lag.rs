@@ -2,10 +2,11 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::Status::{Held, Violated};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Event, NoObserver, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, NoObserver, Observer};
 use isrlab_sim::protocol::TimeMs;
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     let spec = scenario

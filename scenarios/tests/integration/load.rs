@@ -1,10 +1,11 @@
 //! Rates in bytes, the partitioners, librdkafka, and the coarse load.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Metric, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{Event, Interest, Observer, RecordEvent};
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::{Metric, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
 
 /// The time, the partition and the number of the records that the application sent.
 #[derive(Default)]

@@ -1,9 +1,9 @@
 //! A mirror under faults: the history checker's counts agree with the logs.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Event, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, Observer};
+use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
 use proptest::sample::select;
 

@@ -1,10 +1,11 @@
 //! A mutated library scenario either runs or is refused with a position. Nothing panics.
 
 use isrlab_scenarios::{ExpectationObserver, LoadError, Scenario, library};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::ClusterSpec;
-use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
 
 /// Texts to insert: pieces of TOML and of the format, and numbers at the edges.

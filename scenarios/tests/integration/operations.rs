@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::ClusterSpec;
-use isrlab_sim::cluster::{
-    BrokerChangeKind, Change, Event, Forecast, Observer, RunOptions, RunSummary,
-};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{BrokerChangeKind, Change, Event, Observer};
 use isrlab_sim::history::Recovery;
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::{Forecast, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
 
 use crate::fault_runs::{refusal, run, run_text, text};
 

@@ -2,9 +2,10 @@
 
 use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
+use isrlab_sim::event::NoObserver;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 
 /// Runs a scenario that must not violate a guarantee.
 pub(crate) fn safe_run(scenario: &Scenario, profile: &Profile, seed: u64) -> RunSummary {

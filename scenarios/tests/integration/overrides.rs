@@ -1,9 +1,9 @@
 //! `--set KEY=VALUE`.
 
 use isrlab_scenarios::{Axis, Scenario, Selection, library};
-use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec, FaultKind};
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::{Arrivals, ClusterSpec, FaultKind};
 
 fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> {
     scenario

@@ -1,8 +1,8 @@
 //! The fixes that docs/findings proposes remove the violations of their defects.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{NoObserver, RunOptions};
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::{RunOptions, Simulation};
 
 /// Returns the cause of each violation under the scenario's last profile.
 fn causes(text: &str) -> Vec<&'static str> {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Metric, RunSummary};
+use isrlab_sim::summary::{Metric, RunSummary};
 
 use crate::outcome::safe_run;
 

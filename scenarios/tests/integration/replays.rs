@@ -3,10 +3,9 @@
 
 use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::RunOptions;
-use isrlab_sim::cluster::spec::{Arrivals, PartitionStart};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::{Arrivals, PartitionStart};
+use isrlab_sim::{RunOptions, Simulation};
 
 const TEXT: &str = r#"title = "T"
 duration = "10ms"

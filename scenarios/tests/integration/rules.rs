@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use isrlab_scenarios::{OwnRule, RuleFile, Scenario, rule_library};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, ReadAt, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Change, Event, IsrChangeKind, Observer};
 use isrlab_sim::properties::{Property, Subject};
 use isrlab_sim::protocol::expression::{Expression, Unit};
 use isrlab_sim::protocol::membership::{Clause, IsrRule};
 use isrlab_sim::protocol::{IsrProfile, Profile};
+use isrlab_sim::summary::{ReadAt, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
 use snapbox::IntoData;
 
 /// One record arrives every 100 ms, and the fetches of broker 2 stall from 10 s to 30 s. Checks are 5 s apart.

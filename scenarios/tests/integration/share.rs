@@ -1,12 +1,11 @@
 //! Share groups under the rules of each Kafka version.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{
-    Event, LagParts, LagSummary, NoObserver, Observer, Outlook, ReadAt, RunOptions,
-};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Event, LagParts, NoObserver, Observer};
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
+use isrlab_sim::summary::{LagSummary, Outlook, ReadAt};
+use isrlab_sim::{RunOptions, Simulation};
 
 /// One batch of this many records at 100 ms.
 fn batch(records: u32) -> String {

@@ -1,10 +1,11 @@
 //! A share group under random faults.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec};
-use isrlab_sim::cluster::{ClusterSpec, NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
 
 fn spec(name: &str) -> ClusterSpec {

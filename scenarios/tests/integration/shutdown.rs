@@ -1,7 +1,7 @@
 //! The time that a controlled shutdown takes.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::summary::RunSummary;
 
 use crate::outcome::safe_run;
 

@@ -1,7 +1,7 @@
 //! The limits on the size of records, batches and requests.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{Metric, RunSummary};
+use isrlab_sim::summary::{Metric, RunSummary};
 
 use crate::outcome::safe_run;
 

@@ -1,13 +1,14 @@
 //! Stored records, retention, and consumers that start later.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{
-    Change, Event, Interest, IsrChangeKind, Observer, ReadAt, RunOptions, RunSummary,
-};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{Allowance, Cause, RecordEvent, Recovery, Span};
+use isrlab_sim::event::{
+    Allowance, Cause, Change, Event, Interest, IsrChangeKind, Observer, RecordEvent, Span,
+};
+use isrlab_sim::history::Recovery;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::summary::{ReadAt, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
 
 const IDLE: &str = "arrivals.rate = '1/s', arrivals.until = '1ms'";
 const LOSES_DISK: &str = "kind = 'disk-loss', restart.after = '1s'";

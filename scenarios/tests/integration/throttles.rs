@@ -1,9 +1,9 @@
 //! Replication throttles (KIP-73) and stalled fetchers.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::spec::ThrottleSide::{self, Follower, Leader};
-use isrlab_sim::cluster::{ReadAt, RunSummary};
 use isrlab_sim::history::Recovery;
+use isrlab_sim::spec::ThrottleSide::{self, Follower, Leader};
+use isrlab_sim::summary::{ReadAt, RunSummary};
 
 use crate::fault_runs::{refusal, run, run_text};
 

@@ -3,12 +3,12 @@
 use IsrChangeKind::{Expand, Shrink};
 use Status::{Held, NotTested, Violated};
 use isrlab_scenarios::{ExpectationObserver, Scenario, Status, Verdict};
-use isrlab_sim::cluster::{
-    Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, MetricId,
-    Observer, RunSummary,
-};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{
+    Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
+};
 use isrlab_sim::protocol::TimeMs;
+use isrlab_sim::summary::{MetricId, RunSummary};
 
 fn scenario(expect: &str) -> Scenario {
     let text = format!(

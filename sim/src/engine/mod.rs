@@ -24,6 +24,7 @@
 
 mod distribution;
 mod random;
+pub(crate) mod sampler;
 mod scheduler;
 
 pub use distribution::{Distribution, DistributionError};

@@ -3,11 +3,9 @@
 //! The final log of a partition is the log of its elected leader when the run ends. An allowance
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
-use super::{
-    Allowance, Cause, Evaluation, Evaluations, Health, LatencyQuantiles, Outages, Overview,
-    Recovery,
-};
+use super::{Health, LatencyQuantiles, Outages, Overview, Recovery};
 use crate::engine::{SimDuration, SimTime};
+use crate::event::{Allowance, Cause, Evaluation, Evaluations};
 use crate::properties::Property;
 use crate::protocol::Acks;
 

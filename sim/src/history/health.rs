@@ -1,7 +1,7 @@
 //! Counts the unhealthy partitions over time, for simulated and real clusters. It judges nothing.
 
-use super::Status;
 use crate::engine::{SimDuration, SimTime};
+use crate::event::Status;
 
 /// Numbers of partitions at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use super::reader::Reader;
 use super::replicas::Replicas;
-use super::{Batch, Span};
 use crate::engine::SimTime;
+use crate::event::{Batch, Span};
 use crate::protocol::Offset;
 
 /// Maps the records of a mirror's stream to the records of its source.

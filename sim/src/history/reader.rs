@@ -1,6 +1,6 @@
 //! The records that one consumer has read from one partition. Mirrors and retention use the same set.
 
-use super::Span;
+use crate::event::Span;
 use crate::protocol::Offset;
 
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use super::commits::Uncommitted;
-use super::{Cause, Evaluation, Status};
 use crate::engine::{SimDuration, SimTime};
+use crate::event::{Cause, Evaluation, Status};
 use crate::protocol::profile::Defect;
 
 /// A follower that has caught up counts as refused if it is outside the ISR this much later.

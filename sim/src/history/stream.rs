@@ -7,9 +7,8 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use super::Batch;
-use super::log::{Log, Span};
 use super::offers::{Offer, Offers};
+use crate::event::{Batch, Log, Span};
 use crate::protocol::TermId;
 use crate::protocol::profile::Defect;
 

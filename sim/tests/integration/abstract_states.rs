@@ -1,8 +1,8 @@
 //! The abstract states that a run reports.
 
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Condition, Event, Interest, Observer};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Condition, Event, Interest, Observer};
+use isrlab_sim::spec::*;
 
 use crate::common::*;
 

@@ -5,14 +5,13 @@
 //! of allocations more.
 
 use allocation_counter::{AllocationInfo, measure};
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampRules};
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::{RunOptions, Simulation};
 
 use crate::common::*;
 

@@ -1,10 +1,10 @@
 //! Producers that batch as Kafka's do, on healthy and on failing clusters.
 
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, RunSummary};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::protocol::{Acks, ProduceError};
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::*;
 

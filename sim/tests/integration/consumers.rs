@@ -1,12 +1,12 @@
 //! Consumers on healthy and on failing clusters.
 
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{Event, Interest, Observer, RecordEvent};
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::protocol::profile::ClientProfile;
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::*;
 

@@ -1,11 +1,10 @@
 //! Each defect of Kafka that scenarios can switch on or off changes a run.
 
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Change, Event, Interest, Observer};
 use isrlab_sim::engine::{Distribution, SimTime};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::spec::*;
 
 use crate::common::*;
 

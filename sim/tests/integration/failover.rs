@@ -1,15 +1,15 @@
 //! Brokers that pause, die, stop and come back under a controller.
 
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{
-    BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrAuthor, IsrChange, LeaderChange,
-    NoObserver, Observer, RunEnd, RunOptions, RunSummary, Truncation, Unavailability, Unavailable,
-};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{
+    BrokerChangeKind, Change, Event, Interest, IsrAuthor, IsrChange, LeaderChange, NoObserver,
+    Observer, RecordEvent, Truncation, Unavailability, Unavailable,
+};
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunEnd, RunOptions, Simulation};
 
 use crate::common::*;
 
@@ -667,7 +667,7 @@ fn a_rolling_restart_of_a_hundred_brokers() {
     let (_, summary) = cluster
         .run(
             &RunOptions::default(),
-            &mut isrlab_sim::cluster::NoObserver,
+            &mut isrlab_sim::event::NoObserver,
             &mut |_| true,
         )
         .unwrap();

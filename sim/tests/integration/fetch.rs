@@ -1,7 +1,7 @@
 //! The fetch path: waiting, limits, and several partitions in one fetch.
 
-use isrlab_sim::cluster::ReadAt;
-use isrlab_sim::cluster::spec::*;
+use isrlab_sim::spec::*;
+use isrlab_sim::summary::ReadAt;
 
 use crate::common::*;
 

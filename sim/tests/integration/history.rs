@@ -1,7 +1,11 @@
 //! The history checker on hand-written histories. `runner/tests/integration/history.rs` tests it on random runs.
 
-use isrlab_sim::cluster::{Change, Event, LeaderChange, LocalRoleChange, Observer};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{
+    Allowance, Batch, Cause, Evaluation, Evidence, RecordEvent, Removal, Replica, Span, Status,
+    Stream,
+};
+use isrlab_sim::event::{Change, Event, LeaderChange, LocalRoleChange, Observer};
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::profile::Defect;

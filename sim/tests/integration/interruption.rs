@@ -1,8 +1,8 @@
 //! A run can be stopped whatever it is doing.
 
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::{RunEnd, RunOptions, Simulation};
 
 use crate::common::*;
 

@@ -1,8 +1,8 @@
 //! The produce path: acknowledgements, refusals, timeouts and retries.
 
-use isrlab_sim::cluster::spec::*;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::Acks;
+use isrlab_sim::spec::*;
 
 use crate::common::*;
 
@@ -249,8 +249,8 @@ fn bandwidth_makes_large_requests_slow() {
 
 #[test]
 fn an_interrupted_run_ends_early() {
-    use isrlab_sim::Simulation;
-    use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
+    use isrlab_sim::event::NoObserver;
+    use isrlab_sim::{RunEnd, RunOptions, Simulation};
     let mut spec = one_partition("post-4485", 2, 1_000_000_000);
     spec.producers[0].arrivals = every_ms(5, 1);
     let mut cluster = Simulation::new(&spec, 1).unwrap();

@@ -1,10 +1,11 @@
 //! An operator moves partitions to other brokers.
 
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Change, ClusterSpec, Event, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Change, Event, Observer};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Profile};
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::*;
 

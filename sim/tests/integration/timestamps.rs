@@ -1,13 +1,14 @@
 //! Broker timestamps in a simulated cluster. The expected values were calculated by hand.
 
-use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, LinkEnd, LinkSpec};
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::{BatchOutcome, Event, Observer};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
+use isrlab_sim::spec::clock::{ClockSpec, TimestampUnit};
+use isrlab_sim::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec};
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::{count_of, every_ms, ms, named_fault, observe, one_partition};
 

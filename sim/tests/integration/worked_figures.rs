@@ -3,9 +3,9 @@
 //! One record arrives every 10 ms from 5 ms on. The first fetch arrives at 1 ms. A fetch takes no
 //! time to reach the leader, and its response takes one round trip. The lag time is 10 s.
 
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, RunSummary};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::summary::RunSummary;
 
 use crate::common::*;
 

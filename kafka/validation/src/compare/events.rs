@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind};
+use isrlab_sim::spec::{ClusterSpec, FaultKind};
 use serde_json::Value;
 
 use super::list;

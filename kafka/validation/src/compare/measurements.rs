@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, Timelines};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
+use isrlab_sim::spec::ClusterSpec;
 use serde_json::Value;
 
 use super::list;

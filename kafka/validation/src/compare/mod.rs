@@ -12,8 +12,8 @@ use std::sync::atomic::AtomicBool;
 pub use isrlab_runner::Row;
 use isrlab_runner::parallel;
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
 use serde_json::Value;
 
 use crate::Result;

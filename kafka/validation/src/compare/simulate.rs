@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec, TimerPhases};
-use isrlab_sim::cluster::{
-    BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer, ReadAt,
-    RunOptions,
-};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
-use isrlab_sim::history::RecordEvent;
+use isrlab_sim::event::{
+    BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
+    RecordEvent,
+};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::spec::{BrokerSpec, ClusterSpec, TimerPhases};
+use isrlab_sim::summary::ReadAt;
+use isrlab_sim::{RunOptions, Simulation};
 
 use super::events;
 use super::measurements::{Delivery, Measurements, Progress, Rejection};

@@ -11,16 +11,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use isrlab_sim::cluster::spec::FaultKind;
-use isrlab_sim::cluster::{Change, Event, LeaderChange, LocalRoleChange, Observer, Truncation};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{
-    Allowance, Batch, CheckerConfig, Evidence, Findings, HistoryChecker, RecordEvent, Removal,
-    Replica, Span, Status, Stream,
+use isrlab_sim::event::{
+    Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
+    RecordEvent, Removal, Replica, Span, Status, Stream, Truncation,
 };
+use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker};
 use isrlab_sim::protocol::log::History;
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
+use isrlab_sim::spec::FaultKind;
 
 use crate::clients::{ClientEvent, ClientOutput};
 use crate::metadata::{LeaderStart, PartitionMetadata, PartitionState};

@@ -1,7 +1,7 @@
 //! Hand-written observations of two brokers. Times are seconds, and broker 1 leads first.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::history::{Allowance, Cause};
+use isrlab_sim::event::{Allowance, Cause};
 use isrlab_sim::properties::Property;
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_runner::OVERLOAD;
-use isrlab_sim::cluster::{Bottleneck, Forecast, LimitKind, MetricId, OperationSummary};
+use isrlab_sim::summary::{Bottleneck, Forecast, LimitKind, MetricId, OperationSummary};
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};

@@ -1,9 +1,8 @@
 //! Differences between the clients of compared profiles. They can explain a result that would
 //! otherwise be attributed to the brokers.
 
-use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::Partitioner;
 use isrlab_sim::protocol::client::Stickiness;
+use isrlab_sim::spec::{ClusterSpec, Partitioner};
 use itertools::Itertools;
 
 use crate::group::grouped;

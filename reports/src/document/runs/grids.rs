@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use isrlab_runner::folder::CommandKind;
 use isrlab_runner::stats::wilson_interval;
 use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic};
-use isrlab_sim::cluster::MetricId;
+use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
 use crate::document::{Block, Section, TableBuilder};

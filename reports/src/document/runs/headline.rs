@@ -7,8 +7,8 @@ use isrlab_runner::{
     CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
     Statistic,
 };
-use isrlab_sim::cluster::MetricId::{self, *};
 use isrlab_sim::properties::Property;
+use isrlab_sim::summary::MetricId::{self, *};
 use itertools::Itertools;
 
 use super::{checks, grids};

@@ -2,7 +2,7 @@
 //!
 //! An incident consists of *episodes*: uninterrupted periods of trouble in one partition.
 
-use isrlab_sim::cluster::BrokerChangeKind;
+use isrlab_sim::event::BrokerChangeKind;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};

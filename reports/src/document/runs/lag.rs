@@ -2,11 +2,10 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::cluster::{
-    Backlog, LagCounts, Outlook, PartitionLag, ReadAt, ReaderSummary, TaskState,
-};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::TaskState;
 use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReadAt, ReaderSummary};
 use itertools::{Either, Itertools};
 
 use crate::document::{Block, Cell};

@@ -16,7 +16,7 @@ mod timestamps;
 
 use isrlab_runner::folder::{CommandKind, Folder};
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Plan, Results, Statistic, VERSION};
-use isrlab_sim::cluster::{METRICS, MetricId};
+use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::Itertools;
 pub use real::reproduction;
 use serde_json::json;

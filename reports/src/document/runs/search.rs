@@ -4,7 +4,7 @@ use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{AS_WRITTEN, CUT_SHORT, THIN_FINDING, THIN_REFUSED};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
 use isrlab_scenarios::ALLOW_ALL;
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use isrlab_runner::{Check, CheckKind, Plan};
-use isrlab_sim::history::Cause;
+use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
 use crate::document::{Block, Item, Mark, Section};

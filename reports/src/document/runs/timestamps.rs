@@ -2,12 +2,12 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::cluster::TimestampStats;
-use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::engine::{SimTime, Streams};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
+use isrlab_sim::spec::clock::ClockSpec;
+use isrlab_sim::summary::TimestampStats;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};

@@ -1,9 +1,8 @@
 //! Draws single faults for a cluster.
 
 use isrlab_scenarios::file::*;
-use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX};
 
 use super::Random;
 use crate::fuzz::Visit;

@@ -7,10 +7,10 @@ mod random;
 use fault::{Target, weight};
 use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
-use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerRules;
+use isrlab_sim::spec::ClusterSpec;
 use random::Random;
 
 use super::Corpus;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::cluster::spec::FaultKind;
-use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Evidence, RecordEvent};
+use isrlab_sim::event::{Change, Event, Evidence, Interest, Observer, RecordEvent};
 use isrlab_sim::protocol::{Offset, TermId};
+use isrlab_sim::spec::{ClusterSpec, FaultKind};
+use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
 #[derive(Default)]

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use isrlab_sim::cluster::{
-    Change, ClusterSpec, Event, Interest, LeaderChange, Observer, RunSummary,
-};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{Change, Event, Interest, LeaderChange, Observer};
 use isrlab_sim::history::*;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
+use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
 /// Producer, partition, and the number of the record.

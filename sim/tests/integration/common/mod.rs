@@ -2,15 +2,14 @@
 
 pub(crate) mod vectors;
 
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{
-    Change, ClusterSpec, Event, Interest, IsrChangeKind, Observer, RunEnd, RunOptions, RunSummary,
-    Sample,
-};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::history::{Cause, RecordEvent};
+use isrlab_sim::event::{
+    Cause, Change, Event, Interest, IsrChangeKind, Observer, RecordEvent, Sample,
+};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::{ClusterSpec, *};
+use isrlab_sim::summary::RunSummary;
+use isrlab_sim::{RunEnd, RunOptions, Simulation};
 
 pub(crate) fn ms(millis: u64) -> SimDuration {
     SimDuration::from_millis(millis)
@@ -221,6 +220,6 @@ pub(crate) fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSum
 
 /// Returns the value of a metric that is a count.
 pub(crate) fn count_of(summary: &RunSummary, name: &str) -> u64 {
-    let metric = isrlab_sim::cluster::Metric::find(name).unwrap();
+    let metric = isrlab_sim::summary::Metric::find(name).unwrap();
     metric.value(summary).unwrap().as_f64() as u64
 }

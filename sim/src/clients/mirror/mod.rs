@@ -1,0 +1,409 @@
+//! A source task of MirrorMaker 2 (`MirrorSourceTask` in a `WorkerSourceTask`). It polls its
+//! partitions with one consumer, and passes the records to one producer.
+
+mod clients;
+mod partition;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub(crate) use self::clients::MirrorClients;
+use self::partition::MirrorPartition;
+use super::RETRY_BACKOFF;
+use super::timer_queue::TimerQueue;
+use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
+use crate::event::reader::{MirrorSample, ReaderPartition};
+use crate::event::{self, TaskState};
+use crate::hardware::network::Network;
+use crate::hardware::scheduled::Scheduled;
+use crate::protocol::controller::BrokerId;
+use crate::protocol::mirror::{LagRule, Reading};
+use crate::protocol::node::PollResult;
+use crate::protocol::{Offset, ProduceError};
+use crate::spec::{ClusterSpec, FaultKind, MirrorSpec, Node};
+
+/// The longest wait of a stopping task for its records in flight: `offset.flush.timeout.ms` and
+/// `task.shutdown.graceful.timeout.ms`.
+const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);
+
+/// A pending step of a task.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Step {
+    /// A step of the task with this generation. It is ignored if that task has stopped.
+    Task(u32, TaskStep),
+    /// The rule `end-offsets` requests the end offsets of the task's partitions, and again at this time.
+    SampleSent(SimTime),
+    SampleArrives,
+    SampleReturns(Vec<Reading>),
+    /// The source topics are deleted and recreated.
+    Recreate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TaskStep {
+    Poll,
+    /// The task saves the offsets from which it would resume (`offset.flush.interval.ms`).
+    Flush,
+    StopTimeout,
+}
+
+impl Step {
+    /// Its name in traces.
+    fn name(&self) -> &'static str {
+        match self {
+            Step::Task(_, TaskStep::Poll) => "poll",
+            Step::Task(_, TaskStep::Flush) => "offset-flush",
+            Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
+            Step::SampleSent(_) => "end-offset-asked",
+            Step::SampleArrives => "end-offset-read",
+            Step::SampleReturns(_) => "end-offset-returns",
+            Step::Recreate => "source-recreated",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// It waits for the timer of its next poll.
+    Sleeping,
+    /// It waits for the first response to a poll.
+    Polling,
+    /// It waits in `send` for `buffer.memory`.
+    Blocked,
+    /// It waits for its records in flight.
+    Stopping,
+    Stopped,
+    /// The target refused a batch. Connect does not restart a failed task by itself.
+    Failed(ProduceError),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct MirrorTask {
+    pub spec: Arc<MirrorSpec>,
+    /// Its number within its mirror, from 0.
+    pub number: u32,
+    /// In the order of its consumer's partitions.
+    partitions: Vec<MirrorPartition>,
+    /// The index in `partitions` of each target partition.
+    by_target: BTreeMap<u32, usize>,
+    /// When it next repeats a request for end offsets. All failed requests share one retry.
+    retry_at: SimTime,
+    /// Its consumer, as faults name it.
+    client: Node,
+    timers: TimerQueue<Step>,
+    phase: Phase,
+    /// The number of times that the task has stopped.
+    generation: u32,
+    /// The number of active faults. The task starts when there is none.
+    faults: u32,
+    /// Whether the scenario has a fault for this mirror, which can revive a failed task.
+    may_restart: bool,
+    starts_at_end: bool,
+    /// The normal time for one poll, and for sending its records.
+    pub cycle: SimDuration,
+}
+
+impl MirrorTask {
+    /// Returns the tasks of the mirror with this index.
+    pub(super) fn all(
+        mirror: usize,
+        cluster: &ClusterSpec,
+        network: &Network,
+        streams: &Streams,
+    ) -> impl Iterator<Item = Self> {
+        let spec = Arc::new(cluster.lag.mirrors[mirror].clone());
+        let client = cluster.consumers[spec.consumer as usize].client;
+        let round_trip = |client| network.round_trip(network.first_link(client));
+        let cycle = spec.poll_interval
+            + round_trip(cluster.producers.len() + spec.consumer as usize)
+            + client.consumer.fetch_max_wait * u64::from(client.consumer.fetch_min_bytes > 1)
+            + cluster.producers[spec.producer as usize].settings.linger
+            + round_trip(spec.producer as usize);
+        (0..spec.tasks).map(move |number| {
+            let copies = || cluster.copied_by(spec.producer + number);
+            let indices = (number as usize..).step_by(spec.tasks as usize);
+            let ids = indices.map(|index| ReaderPartition {
+                reader: mirror,
+                index,
+            });
+            let mut task = MirrorTask {
+                spec: spec.clone(),
+                number,
+                partitions: Vec::from_iter(
+                    ids.zip(copies())
+                        .map(|(id, it)| MirrorPartition::new(id, &spec, it)),
+                ),
+                by_target: copies().map(|it| it.1.partition).zip(0..).collect(),
+                retry_at: SimTime::ZERO,
+                client: Node::Client(
+                    cluster.consumers[(spec.consumer + number) as usize]
+                        .name
+                        .clone(),
+                ),
+                timers: TimerQueue::default(),
+                phase: Phase::Sleeping,
+                generation: 0,
+                faults: 0,
+                may_restart: cluster.faults.iter().any(|it| it.mirror == Some(mirror)),
+                starts_at_end: client.mirror_starts_at_end(),
+                cycle,
+            };
+            let actor = format!("mirror {} task {number}", spec.name);
+            let first = |timer, period| cluster.timer_phases.first(streams, &actor, timer, period);
+            task.set_first_timers(SimTime::ZERO, first("offset flush", spec.flush_interval));
+            task.timers.add(
+                SimTime::ZERO,
+                Step::SampleSent(first("end offsets", spec.sample_interval)),
+            );
+            if let Some(at) = spec.source_recreated {
+                task.timers.add(at, Step::Recreate);
+            }
+            task
+        })
+    }
+
+    /// Schedules an event for each new step. `index` counts the tasks of all mirrors.
+    pub(crate) fn schedule(&mut self, index: usize, scheduler: &mut Scheduler<Scheduled>) {
+        for at in self.timers.unscheduled.drain(..) {
+            scheduler.schedule(at, Scheduled::MirrorStep(index as u32));
+        }
+    }
+
+    fn set_timer(&mut self, at: SimTime, step: TaskStep) {
+        self.timers.add(at, Step::Task(self.generation, step));
+    }
+
+    fn set_first_timers(&mut self, now: SimTime, flush_at: SimTime) {
+        self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
+        self.set_timer(flush_at, TaskStep::Flush);
+    }
+
+    fn is_running(&self) -> bool {
+        matches!(
+            self.phase,
+            Phase::Sleeping | Phase::Polling | Phase::Blocked
+        )
+    }
+
+    fn state(&self) -> TaskState {
+        match self.phase {
+            Phase::Stopped => TaskState::Stopped,
+            Phase::Failed(error) => TaskState::Failed(error),
+            _ => TaskState::Running,
+        }
+    }
+
+    /// Returns each source with the lowest offset that this task or a restarted one may read.
+    pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
+        self.partitions
+            .iter()
+            .map(|it| (it.source.index(), it.first_needed()))
+    }
+
+    /// Takes the next step.
+    pub(crate) fn step(&mut self, clients: &mut MirrorClients<'_>) {
+        let (now, step) = match self.timers.next() {
+            Some(Step::Task(generation, _)) if generation != self.generation => return,
+            Some(step) => (clients.now(), step),
+            None => return,
+        };
+        let event = event::Event::Mirror {
+            kind: step.name(),
+            actor: &self.spec.name,
+            task: self.number,
+        };
+        clients.cx.environment.trace(event, clients.cx.observer);
+        let arrives = now + self.spec.source_latency;
+        match step {
+            Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
+            Step::Task(_, TaskStep::Poll) => self.poll(clients),
+            Step::Task(_, TaskStep::Flush) => {
+                self.flush(clients);
+                self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
+            }
+            Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
+            Step::SampleSent(next) => {
+                self.timers.add(arrives, Step::SampleArrives);
+                self.timers
+                    .add(next, Step::SampleSent(next + self.spec.sample_interval));
+            }
+            // The task computes `end-offsets`, so the request is dropped while the task is down.
+            Step::SampleArrives | Step::SampleReturns(_) if self.state() != TaskState::Running => {}
+            // `KafkaConsumer.endOffsets` waits for all leaders.
+            Step::SampleArrives => {
+                let ends = self
+                    .partitions
+                    .iter()
+                    .map(|it| it.read_end(Some(&self.client), clients));
+                match ends.collect() {
+                    Some(ends) => self.timers.add(arrives, Step::SampleReturns(ends)),
+                    None if now < self.retry_at => {}
+                    None => {
+                        self.retry_at = now + RETRY_BACKOFF;
+                        self.timers.add(self.retry_at, step);
+                    }
+                }
+            }
+            Step::SampleReturns(ends) => {
+                for (partition, end) in self.partitions.iter_mut().zip(ends) {
+                    partition.on_sampled(end, LagRule::EndOffsets, clients);
+                }
+            }
+            Step::Recreate => self
+                .partitions
+                .iter_mut()
+                .for_each(|it| it.recreate(clients)),
+        }
+    }
+
+    /// Passes the latest polls to the lag rules, for [`Self::sample`]. This does not change the run.
+    pub(crate) fn take_empty_polls(&mut self, clients: &mut MirrorClients<'_>) {
+        self.partitions
+            .iter_mut()
+            .for_each(|it| it.take_empty_poll(clients));
+    }
+
+    /// See [`MirrorPartition::refresh`].
+    pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
+        self.partitions
+            .iter_mut()
+            .for_each(|it| it.refresh(clients));
+    }
+
+    /// Returns the state of a mirror's partition with this index. `tasks` are all tasks of the mirror.
+    pub(crate) fn sample(tasks: &[Self], index: usize) -> MirrorSample<'_> {
+        let task = &tasks[index % tasks.len()];
+        (
+            task.partitions[index / tasks.len()].view(),
+            (task.number, task.state()),
+        )
+    }
+
+    fn poll(&mut self, clients: &mut MirrorClients<'_>) {
+        // A response to the previous poll can have filled the buffer.
+        if clients.producer.is_blocked() {
+            self.phase = Phase::Blocked;
+        } else {
+            self.phase = Phase::Polling;
+            clients.poll(self.spec.consumer + self.number);
+        }
+    }
+
+    /// Sends the records of one leader's response to the target. The first response ends a poll.
+    pub(crate) fn on_polled(
+        &mut self,
+        leader: BrokerId,
+        results: Vec<PollResult>,
+        clients: &mut MirrorClients<'_>,
+    ) {
+        if !self.is_running() {
+            return;
+        }
+        let (read_at, mut was_reset) = (clients.now() - self.spec.source_latency, false);
+        let omitted = clients.consumer.omitted_by(leader);
+        let changed = omitted.filter(|&it| self.partitions[it].on_empty_poll(read_at));
+        for index in smallvec::SmallVec::<[_; 8]>::from_iter(changed) {
+            self.partitions[index].take_empty_poll(clients);
+        }
+        for result in results {
+            was_reset |= self.partitions[result.index].on_polled(result, read_at, clients);
+        }
+        match self.phase {
+            Phase::Polling if was_reset => self.poll(clients),
+            Phase::Polling => self.phase = Phase::Blocked,
+            _ => {}
+        }
+        self.run_callbacks(clients);
+    }
+
+    /// Handles the producer's acknowledgements and errors. An error ends the task. Otherwise a
+    /// blocked task resumes polling once the producer has buffer memory, and a stopping task stops
+    /// once no records are in flight.
+    pub(crate) fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
+        let now = clients.now();
+        for callback in clients.producer.take_callbacks() {
+            if let Some(error) = callback.error {
+                // A failing task also flushes (`WorkerSourceTask.finalOffsetCommit`).
+                self.flush(clients);
+                let phase = match self.phase {
+                    Phase::Stopping => Phase::Stopped,
+                    _ => Phase::Failed(error),
+                };
+                return self.end_task(phase, clients);
+            }
+            if let Some(&index) = self.by_target.get(&callback.partition) {
+                self.partitions[index].acknowledge(callback.records, clients);
+            }
+        }
+        match self.phase {
+            Phase::Blocked if !clients.producer.is_blocked() => {
+                self.phase = Phase::Sleeping;
+                self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
+            }
+            Phase::Stopping if self.partitions.iter().all(|it| it.task.in_flight() == 0) => {
+                self.finish_stopping(clients)
+            }
+            _ => {}
+        }
+    }
+
+    fn flush(&mut self, clients: &mut MirrorClients<'_>) {
+        self.partitions.iter_mut().for_each(|it| it.flush(clients));
+    }
+
+    /// Stops the task until the fault ends. Returns whether that has an effect.
+    ///
+    /// A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for the records in
+    /// flight, and then flushes. Any other stop is immediate and does not flush.
+    pub(crate) fn start_fault(&mut self, kind: FaultKind, clients: &mut MirrorClients<'_>) -> bool {
+        self.faults += 1;
+        match (kind, self.phase) {
+            (_, Phase::Stopped) => return false,
+            (FaultKind::MirrorRestart, Phase::Stopping) => {}
+            (FaultKind::MirrorRestart, _) if self.is_running() => {
+                self.phase = Phase::Stopping;
+                self.set_timer(clients.now() + STOP_TIMEOUT, TaskStep::StopTimeout);
+                self.run_callbacks(clients);
+            }
+            _ => self.end_task(Phase::Stopped, clients),
+        }
+        true
+    }
+
+    pub(crate) fn end_fault(&mut self, clients: &mut MirrorClients<'_>) {
+        self.faults -= 1;
+        self.start_if_stopped(clients);
+    }
+
+    fn finish_stopping(&mut self, clients: &mut MirrorClients<'_>) {
+        self.flush(clients);
+        self.end_task(Phase::Stopped, clients);
+    }
+
+    /// Drops the task's timers and the records that it has not sent yet.
+    fn end_task(&mut self, phase: Phase, clients: &mut MirrorClients<'_>) {
+        clients.consumer.pause();
+        clients.producer.abort(&mut clients.cx);
+        for partition in &mut self.partitions {
+            partition.stop(!self.may_restart, clients);
+        }
+        self.phase = phase;
+        self.generation += 1;
+        self.start_if_stopped(clients);
+    }
+
+    /// Moves the consumer to the offsets at which the task starts.
+    pub(crate) fn seek(&mut self, clients: &mut MirrorClients<'_>) {
+        for it in &mut self.partitions {
+            it.start(self.starts_at_end, clients);
+        }
+    }
+
+    fn start_if_stopped(&mut self, clients: &mut MirrorClients<'_>) {
+        if self.phase == Phase::Stopped && self.faults == 0 {
+            self.phase = Phase::Sleeping;
+            self.seek(clients);
+            self.set_first_timers(clients.now(), clients.now() + self.spec.flush_interval);
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Passes end offsets to the rules that compute a mirror's lag.
+
+use super::MirrorPartition;
+use crate::clients::mirror::MirrorClients;
+use crate::engine::SimTime;
+use crate::event::reader::MirrorEvent;
+use crate::protocol::Offset;
+use crate::protocol::mirror::{LagRule, Reading};
+use crate::spec::Node;
+
+pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
+    Reading {
+        offset,
+        at: at.into(),
+    }
+}
+
+impl MirrorPartition {
+    /// Passes the offsets from the task's position up to `end` to the task, and the poll to every
+    /// rule. `log_end` is the end offset in the response.
+    pub(super) fn take_poll(
+        &mut self,
+        end: Offset,
+        log_end: Reading,
+        clients: &mut MirrorClients<'_>,
+    ) {
+        let records = (self.task.position()..end).filter(|&offset| !self.gaps.contains(offset));
+        let ends = records.clone().next().zip(records.clone().next_back());
+        self.task.polled(records, end);
+        let event = MirrorEvent::EndOffsetRead {
+            end: log_end.offset,
+            is_poll: true,
+            was_used: self.meters.each_mut().map(|it| it.polled(log_end, ends)),
+        };
+        self.emit(event, clients);
+    }
+
+    /// Stores the time of a poll without records. Returns whether it can change a lag.
+    pub(crate) fn on_empty_poll(&mut self, read_at: SimTime) -> bool {
+        self.empty_poll_at = Some(read_at);
+        !std::mem::replace(&mut self.is_idle, true)
+    }
+
+    /// Applies `empty_poll_at`. Call it before the state of the rules is read or changed.
+    pub(crate) fn take_empty_poll(&mut self, clients: &mut MirrorClients<'_>) {
+        if let (Some(at), end) = (self.empty_poll_at.take(), self.task.position()) {
+            self.take_poll(end, reading(end, at), clients);
+        }
+    }
+
+    /// Requests the source's end offset; `None` if no leader responds. Without a `client`, the
+    /// request comes from a monitoring tool, which no fault cuts off.
+    pub(crate) fn read_end(
+        &self,
+        client: Option<&Node>,
+        clients: &MirrorClients<'_>,
+    ) -> Option<Reading> {
+        let view = clients.view();
+        let (leader, log) = view.latest_leader(self.source);
+        let responds = view.serves_as_leader(leader)
+            && client.is_none_or(|it| view.network.reaches(it.clone(), leader.broker));
+        responds.then(|| reading((log.high_watermark - self.base).max(0), clients.now()))
+    }
+
+    /// Passes an end offset to the rule that requested it.
+    pub(crate) fn on_sampled(
+        &mut self,
+        end: Reading,
+        rule: LagRule,
+        clients: &mut MirrorClients<'_>,
+    ) {
+        let (now, meters) = (clients.now().into(), self.meters.each_mut());
+        let event = MirrorEvent::EndOffsetRead {
+            end: end.offset,
+            is_poll: false,
+            was_used: meters.map(|it| it.rule() == rule && it.sampled(end, now)),
+        };
+        self.emit(event, clients);
+    }
+
+    /// Computes the lag by the rule `flushed`, and frees the timestamps of copied records.
+    pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
+        if let Some(end) = self.read_end(None, clients) {
+            self.on_sampled(end, LagRule::Flushed, clients);
+        }
+        if let Some(timestamps) = clients.timestamps(self.stream) {
+            let in_flight = self.task.in_flight() as u64;
+            timestamps.release(self.first_needed(), self.next_record - in_flight);
+        }
+    }
+}

@@ -1,0 +1,517 @@
+//! A producer: it generates records, and connects the protocol's client to the network.
+//!
+//! An arrival is a group of records that the application passes to the producer at one time.
+
+use std::ops::Range;
+
+use super::arrivals::ArrivalSchedule;
+use crate::engine::{self, SimTime, Streams};
+use crate::environment::Environment;
+use crate::event::{self, Batch, Evidence, Observer, RecordEvent, Stream};
+use crate::hardware::network::Envelope;
+use crate::hardware::scheduled::Scheduled;
+use crate::protocol::client::{
+    self, FirstRefresh, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner,
+    Timer,
+};
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::{
+    Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
+};
+use crate::protocol::{Acks, ProduceError};
+use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
+use crate::summary::{ProducerCount, WaitEnd};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Producer {
+    arrivals: ArrivalSchedule,
+    records_per_arrival: u32,
+    record_bytes: u32,
+    /// The partitions that it writes to.
+    partitions: Range<u32>,
+    /// The partition of the next arrival, unless it is `sticky`.
+    next_partition: u32,
+    sticky: Option<Box<Sticky>>,
+    /// The number of records in the next arrival.
+    next_records: u32,
+    client: client::Producer,
+    sockets: Sockets,
+}
+
+/// A sticky partitioner with its random numbers.
+#[derive(Clone, Debug)]
+struct Sticky {
+    partitioner: StickyPartitioner,
+    random: engine::Stream,
+}
+
+/// A producer's identity on the network.
+#[derive(Clone, Debug)]
+struct Sockets {
+    producer: u32,
+    acks: Acks,
+    is_idempotent: bool,
+    is_merged: bool,
+    /// A shorter wait for a connection is not reported.
+    outage_threshold: engine::SimDuration,
+    first_link: ConnectionId,
+    /// By broker: the generation of the current connection.
+    generations: Vec<Generation>,
+    /// The outcomes that the application has not taken yet; `None` if it does not want them.
+    callbacks: Option<Vec<Callback>>,
+}
+
+impl Sockets {
+    fn effects<'a, 'b>(&'a mut self, cx: &'a mut ProducerContext<'b>) -> ClientEffects<'a, 'b> {
+        ClientEffects {
+            sockets: self,
+            now: cx.environment.scheduler.now(),
+            cx,
+        }
+    }
+}
+
+/// The outcome of a batch.
+#[derive(Clone, Debug)]
+pub(crate) struct Callback {
+    pub partition: u32,
+    /// The numbers of its records in their [`Stream`].
+    pub records: Range<u64>,
+    pub error: Option<ProduceError>,
+}
+
+/// The parts of the cluster that a producer's handlers use.
+pub(crate) struct ProducerContext<'a> {
+    pub environment: &'a mut Environment,
+    pub arena: &'a mut Arena,
+    pub observer: &'a mut dyn Observer,
+}
+
+impl Producer {
+    /// Builds the producer with index `producer`. `metadata` is the version of its first metadata.
+    pub(crate) fn new(
+        cluster: &ClusterSpec,
+        producer: u32,
+        first_link: ConnectionId,
+        metadata: u32,
+        streams: &Streams,
+    ) -> Self {
+        let spec = &cluster.producers[producer as usize];
+        let partitions = cluster.partitions_written_by(producer);
+        let brokers = cluster.brokers.len();
+        let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
+        let settings = cluster.profile.with_client_defects(spec.settings);
+        let mut arrivals = ArrivalSchedule::new(&spec.arrivals, streams, &spec.name);
+        let phases = cluster.timer_phases;
+        if spec.is_clone {
+            arrivals.shift(|interval| phases.offset(streams, &spec.name, "arrivals", interval));
+        }
+        // Clones in step would send bursts to one broker after another.
+        let first_turn = if spec.scale > 1 || spec.is_clone && phases == TimerPhases::Random {
+            streams
+                .stream(&spec.name, "first partition")
+                .below(partitions.len() as u64) as u32
+        } else {
+            0
+        };
+        Producer {
+            arrivals,
+            records_per_arrival: spec.records_per_arrival,
+            record_bytes: spec.record_bytes,
+            next_partition: partitions.start + first_turn,
+            sticky: match spec.partitioner {
+                Partitioner::Sticky(stickiness) => Some(Box::new(Sticky {
+                    partitioner: StickyPartitioner::new(stickiness),
+                    random: streams.stream(&spec.name, "partitions"),
+                })),
+                Partitioner::Partition(_) | Partitioner::RoundRobin => None,
+            },
+            next_records: spec.records_per_arrival,
+            client: client::Producer::new(settings, partitions.clone(), brokers, metadata),
+            partitions,
+            sockets: Sockets {
+                producer,
+                acks,
+                is_idempotent,
+                is_merged: settings.arrival_is_request,
+                outage_threshold: cluster.outage_threshold,
+                first_link,
+                generations: vec![Generation::default(); brokers],
+                callbacks: cluster.lag.task_of_producer(producer).map(|_| Vec::new()),
+            },
+        }
+    }
+
+    /// The number of its batches, and of the series of arrivals that wait for memory.
+    pub(crate) fn backlog(&self) -> usize {
+        self.client.backlog()
+    }
+
+    pub(crate) fn set_metadata(&mut self, version: u32) {
+        self.client.set_metadata(version);
+    }
+
+    #[inline(always)]
+    fn schedule_arrival(&mut self, cx: &mut ProducerContext<'_>) {
+        if let Some(arrival) = self.arrivals.next() {
+            self.next_records = arrival.records.unwrap_or(self.records_per_arrival);
+            cx.environment
+                .scheduler
+                .schedule(arrival.at, Scheduled::Arrival(self.sockets.producer));
+        }
+    }
+
+    /// Schedules its first arrival and its first metadata refresh.
+    pub(crate) fn start(&mut self, refresh: FirstRefresh, cx: &mut ProducerContext<'_>) {
+        self.schedule_arrival(cx);
+        self.client.start(refresh, &mut self.sockets.effects(cx));
+    }
+
+    /// Returns the next partition in round-robin order.
+    fn take_turn(&mut self) -> u32 {
+        let partition = self.next_partition;
+        self.next_partition = if partition + 1 == self.partitions.end {
+            self.partitions.start
+        } else {
+            partition + 1
+        };
+        partition
+    }
+
+    pub(crate) fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
+        let mut remaining = self.next_records;
+        while remaining > 0 {
+            let (partition, records) = match &mut self.sticky {
+                Some(sticky) => {
+                    let records = (remaining, self.record_bytes);
+                    let below = |n| sticky.random.below(n);
+                    sticky
+                        .partitioner
+                        .assign(&self.client, records, now, &cx.arena.metadata, below)
+                }
+                None => (self.take_turn(), remaining),
+            };
+            let effects = &mut self.sockets.effects(cx);
+            self.client
+                .append(partition, records, self.record_bytes, effects);
+            remaining -= records;
+        }
+        self.schedule_arrival(cx);
+    }
+
+    /// Whether an application drives it with [`Self::send`], and takes its callbacks.
+    pub(crate) fn has_application(&self) -> bool {
+        self.sockets.callbacks.is_some()
+    }
+
+    /// Passes records to the client, unless it has just refused earlier ones.
+    pub(crate) fn send(&mut self, to: u32, records: u32, size: u32, cx: &mut ProducerContext<'_>) {
+        let latest = self.sockets.callbacks.iter().flatten().next_back();
+        if records > 0 && latest.is_none_or(|it| it.error.is_none()) {
+            self.client
+                .append(to, records, size, &mut self.sockets.effects(cx));
+        }
+    }
+
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.client.is_blocked()
+    }
+
+    pub(crate) fn take_callbacks(&mut self) -> Vec<Callback> {
+        self.sockets
+            .callbacks
+            .as_mut()
+            .map(std::mem::take)
+            .unwrap_or_default()
+    }
+
+    /// Fails all records without an outcome, and drops their callbacks.
+    pub(crate) fn abort(&mut self, cx: &mut ProducerContext<'_>) {
+        self.client.abort(&mut self.sockets.effects(cx));
+        self.take_callbacks();
+    }
+
+    pub(crate) fn records_accepted(&self, partition: u32) -> u64 {
+        self.client.records_accepted(partition)
+    }
+
+    pub(crate) fn on_timer(
+        &mut self,
+        broker: BrokerId,
+        timer: Timer,
+        cx: &mut ProducerContext<'_>,
+    ) {
+        self.client
+            .on_timer(timer, broker.index(), &mut self.sockets.effects(cx));
+    }
+
+    #[inline(always)]
+    pub(crate) fn on_message(
+        &mut self,
+        broker: BrokerId,
+        message: Message,
+        cx: &mut ProducerContext<'_>,
+    ) {
+        if self.sockets.generations[broker] != message.generation {
+            return;
+        }
+        let (broker, effects) = (broker.index(), &mut self.sockets.effects(cx));
+        match message.body {
+            Body::Connected => self.client.on_connected(broker, effects),
+            Body::ProduceResponse(response) => {
+                let errors = response.batches.iter().map(|batch| batch.error);
+                self.client.on_response(
+                    broker,
+                    response.correlation,
+                    response.metadata,
+                    errors,
+                    effects,
+                );
+                cx.arena.batches.put(response.batches);
+            }
+            _ => self.client.on_disconnected(broker, effects),
+        }
+    }
+}
+
+/// The effects of a producer's client.
+struct ClientEffects<'a, 'b> {
+    sockets: &'a mut Sockets,
+    now: SimTime,
+    cx: &'a mut ProducerContext<'b>,
+}
+
+impl ClientEffects<'_, '_> {
+    #[inline(always)]
+    fn envelope(&self, broker: usize, body: Body) -> Envelope {
+        Envelope {
+            connection: ConnectionId(self.sockets.first_link.0 + broker as u32),
+            is_request: true,
+            message: Message {
+                generation: self.sockets.generations[broker],
+                body,
+            },
+        }
+    }
+
+    fn batch(&self, batch: &ProducerBatch) -> ProduceBatch {
+        ProduceBatch {
+            producer: self.sockets.producer,
+            partition: PartitionIndex(batch.partition),
+            records: batch.records,
+            bytes: batch.bytes,
+            acks: self.sockets.acks,
+            sequence: self.sockets.is_idempotent.then_some(batch.sequence),
+            is_first_of_epoch: batch.is_first_of_epoch,
+            is_merged: self.sockets.is_merged,
+            first_record: batch.first_record,
+            created: batch.created,
+            attempts: batch.attempts,
+            error: batch.error,
+        }
+    }
+
+    fn stream(&self, partition: u32) -> Stream {
+        Stream {
+            producer: self.sockets.producer,
+            partition,
+        }
+    }
+
+    fn records(&self, batch: &ProducerBatch) -> Batch {
+        Batch {
+            stream: self.stream(batch.partition),
+            first: batch.first_record,
+            records: batch.records,
+        }
+    }
+
+    fn call_back(&mut self, batch: &ProducerBatch, error: Option<ProduceError>) {
+        if let Some(callbacks) = &mut self.sockets.callbacks {
+            let records = batch.first_record..batch.first_record + u64::from(batch.records);
+            callbacks.push(Callback {
+                partition: batch.partition,
+                records,
+                error,
+            });
+        }
+    }
+
+    fn end_wait(&mut self, partition: u32, end: WaitEnd) {
+        self.count(ProducerCount::WaitEnded(partition, end));
+    }
+
+    /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
+    fn count_failure(&mut self) {
+        if self.sockets.callbacks.is_none() {
+            self.count(ProducerCount::Failed);
+        }
+    }
+
+    #[inline(always)]
+    fn emit(&mut self, event: impl Into<event::Event<'static>>) {
+        self.cx.observer.emit(self.now, event);
+    }
+
+    #[inline(always)]
+    fn count(&mut self, count: ProducerCount) {
+        self.cx.environment.count(count);
+    }
+}
+
+impl ProducerEffects for ClientEffects<'_, '_> {
+    fn now(&self) -> SimTime {
+        self.now
+    }
+
+    fn send<'a>(
+        &mut self,
+        broker: usize,
+        kind: RequestKind,
+        correlation: u32,
+        sent: impl Iterator<Item = &'a ProducerBatch>,
+    ) {
+        let mut batches = self.cx.arena.batches.take();
+        for batch in sent {
+            batches.push(self.batch(batch));
+        }
+        let body = Body::Produce(ProduceRequest {
+            kind,
+            correlation,
+            batches,
+            metadata: 0,
+        });
+        self.cx
+            .environment
+            .send(self.envelope(broker, body), self.now, self.cx.observer);
+    }
+
+    fn connect(&mut self, broker: usize) {
+        self.cx.environment.send(
+            self.envelope(broker, Body::Connect),
+            self.now,
+            self.cx.observer,
+        );
+    }
+
+    fn close(&mut self, broker: usize) {
+        let closed = self.envelope(broker, Body::Closed);
+        self.cx.environment.notifications.push_back(closed);
+        self.sockets.generations[broker].advance();
+    }
+
+    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
+        self.cx.environment.scheduler.schedule(
+            at,
+            Scheduled::ProducerTimer(self.sockets.producer, BrokerId(broker as u16), timer),
+        );
+    }
+
+    fn leader(&self, metadata: u32, partition: u32) -> Option<Leader> {
+        self.cx.arena.metadata.leader(metadata, partition)
+    }
+
+    fn awaited_connection(&mut self, partition: u32, since: SimTime) {
+        if self.now - since >= self.sockets.outage_threshold {
+            self.end_wait(partition, WaitEnd::SlowConnect);
+        }
+    }
+
+    fn timed_out(&mut self, partition: u32, setting: &'static str) {
+        self.end_wait(partition, WaitEnd::Timeout(setting));
+    }
+
+    fn leader_epoch_fell(&mut self, partition: u32) {
+        let stream = self.stream(partition);
+        self.emit(Evidence::LeaderEpochFell { stream });
+    }
+
+    fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {
+        let stream = self.stream(partition);
+        let event = if was_blocked {
+            RecordEvent::Unblocked { stream, records }
+        } else {
+            RecordEvent::Sent { stream, records }
+        };
+        self.emit(event);
+    }
+
+    fn blocked(&mut self, partition: u32, records: u32) {
+        self.emit(RecordEvent::Blocked {
+            stream: self.stream(partition),
+            records,
+        });
+    }
+
+    fn created(&mut self) {
+        self.count(ProducerCount::Created);
+    }
+
+    fn acknowledged(&mut self, batch: &ProducerBatch) {
+        self.call_back(batch, None);
+        self.count(ProducerCount::Acknowledged(batch.records));
+        self.emit(RecordEvent::Acknowledged {
+            retries: batch.attempts,
+            batch: self.records(batch),
+        });
+    }
+
+    fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
+        self.count(ProducerCount::Error(error));
+        if error == ProduceError::RequestTimedOut {
+            self.timed_out(batch.partition, "request.timeout.ms");
+        }
+        let is_uncertain = matches!(
+            error,
+            ProduceError::RequestTimedOut | ProduceError::NetworkException
+        );
+        self.emit(RecordEvent::AttemptFailed {
+            batch: self.records(batch),
+            is_uncertain,
+            error: Some(error),
+            age_ns: (self.now - batch.created).as_nanos(),
+        });
+    }
+
+    fn retries(&mut self) {
+        self.count(ProducerCount::Retried);
+    }
+
+    fn renumbered(&mut self, batch: &ProducerBatch) {
+        let batch = self.records(batch);
+        self.emit(Evidence::Renumbered { batch });
+    }
+
+    fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
+        self.call_back(batch, Some(error));
+        self.count_failure();
+        self.emit(RecordEvent::Failed {
+            batch: self.records(batch),
+            is_uncertain: batch.expired_in_flight,
+            error: Some(error),
+            age_ns: (self.now - batch.created).as_nanos(),
+        });
+    }
+
+    fn too_large(&mut self, setting: &'static str) {
+        self.count(ProducerCount::TooLarge(setting));
+    }
+
+    fn refused(&mut self, partition: u32, records: u32) {
+        if let Some(callbacks) = &mut self.sockets.callbacks {
+            callbacks.push(Callback {
+                partition,
+                records: 0..0,
+                error: Some(ProduceError::RequestTimedOut),
+            });
+        } else {
+            self.timed_out(partition, "max.block.ms");
+        }
+        self.count(ProducerCount::Created);
+        self.count_failure();
+        self.emit(RecordEvent::Refused {
+            stream: self.stream(partition),
+            records,
+        });
+    }
+}

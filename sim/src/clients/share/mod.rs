@@ -1,0 +1,216 @@
+//! A share group: its members, their requests at the brokers, and the partitions of its topic.
+
+mod member;
+mod partition;
+mod requests;
+mod writes;
+
+use std::sync::Arc;
+
+use self::member::Member;
+use self::partition::Partition;
+use self::requests::Waiting;
+use crate::engine::{SimDuration, SimTime, Stream, Streams};
+use crate::environment::Environment;
+use crate::event::Observer;
+use crate::event::reader::{ReaderPartition, ShareView};
+use crate::hardware::scheduled::{Scheduled, ShareEvent};
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::node::{Arena, Broker, Config};
+use crate::spec::{ClusterSpec, ShareGroupSpec};
+use crate::view::View;
+
+/// The parts of the cluster that a share group's handlers need.
+pub(crate) struct ShareContext<'a> {
+    pub now: SimTime,
+    pub config: &'a Config,
+    pub brokers: &'a [Broker],
+    pub arena: &'a mut Arena,
+    pub environment: &'a mut Environment,
+    pub observer: &'a mut dyn Observer,
+}
+
+impl ShareContext<'_> {
+    fn view(&self) -> View<'_> {
+        self.environment.view(self.config, self.arena, self.brokers)
+    }
+
+    fn schedule(&mut self, at: SimTime, group: u16, event: ShareEvent) {
+        self.environment
+            .scheduler
+            .schedule(at, Scheduled::Share(group, event));
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct ShareGroup {
+    index: u16,
+    spec: Arc<ShareGroupSpec>,
+    members: Vec<Member>,
+    pub(super) partitions: Vec<Partition>,
+    /// By broker: the requests without a response, in the order of their arrival.
+    waiting: Vec<Vec<Waiting>>,
+}
+
+impl ShareGroup {
+    /// Creates the group with this index, and schedules its first events.
+    pub(crate) fn new(
+        index: u16,
+        cluster: &ClusterSpec,
+        streams: &Streams,
+        cx: &mut ShareContext<'_>,
+    ) -> Self {
+        let mut spec = cluster.lag.share_groups[usize::from(index)].clone();
+        spec.settings = spec.settings.with_defects_of(&cluster.profile);
+        let (spec, reader) = (Arc::new(spec), usize::from(index));
+        let indices = Vec::from_iter(cluster.partitions_of(spec.topic).map(PartitionIndex));
+        let actor = format!("share group {}", spec.name);
+        let describe_at =
+            cluster
+                .timer_phases
+                .first(streams, &actor, "describe", spec.describe_interval);
+        let [mut random, mut epochs] =
+            ["assignment", "session epochs"].map(|purpose| streams.stream(&actor, purpose));
+        let assignment = assign(&spec, indices.clone(), &mut random);
+        let members = (1..).zip(assignment).map(|(id, own)| {
+            let max_age = spec.client.consumer.metadata_max_age;
+            let refresh = cluster.first_refresh(streams, &format!("{actor} member {id}"), max_age);
+            let mut member = Member::new(index, id, &spec, own, refresh, cx);
+            if spec.start == SimTime::ZERO {
+                member.resume_sessions(&mut epochs, cx);
+            }
+            member
+        });
+        ShareGroup {
+            index,
+            members: members.collect(),
+            partitions: Vec::from_iter(indices.iter().zip(0..).map(|(&it, index)| {
+                Partition::new(
+                    ReaderPartition { reader, index },
+                    &spec,
+                    it,
+                    describe_at,
+                    cx,
+                )
+            })),
+            waiting: vec![Vec::new(); cx.config.brokers],
+            spec,
+        }
+    }
+
+    pub(crate) fn member(&mut self, id: u16) -> &mut Member {
+        &mut self.members[usize::from(id) - 1]
+    }
+
+    fn partition(&mut self, index: PartitionIndex) -> &mut Partition {
+        let first = self.partitions[0].index;
+        &mut self.partitions[index.index() - first.index()]
+    }
+
+    pub(crate) fn on_event(&mut self, event: ShareEvent, cx: &mut ShareContext<'_>) {
+        match event {
+            ShareEvent::Member(id) => self.member(id).advance(cx),
+            ShareEvent::RetryFetches(broker, partition) => self.retry(broker, partition, cx),
+            ShareEvent::Step(partition) => {
+                if let Some(broker) = self.partition(partition).on_timer(cx) {
+                    self.retry(broker, partition, cx);
+                }
+            }
+        }
+    }
+
+    /// Lets each partition notice a new leader, also if no member fetches.
+    pub(crate) fn refresh(&mut self, cx: &mut ShareContext<'_>) {
+        for partition in &mut self.partitions {
+            partition.find_leader(cx);
+        }
+    }
+
+    /// Returns the state of its partition with this index.
+    pub(crate) fn view(&self, index: usize) -> ShareView<'_> {
+        self.partitions[index].view()
+    }
+
+    /// Returns the normal time for one poll and its records.
+    pub(crate) fn cycle(&self, now: SimTime) -> SimDuration {
+        let cycles = self.members.iter().map(|it| it.cycle(now));
+        // A record may take two cycles, and waits for up to three writes with their responses.
+        cycles.max().unwrap_or_default() + self.spec.write_latency * 3
+    }
+}
+
+/// Returns the partitions of each member (`SimpleAssignor`). Kafka orders both by the hashes of
+/// random ids, so the seed decides here.
+fn assign(
+    spec: &ShareGroupSpec,
+    mut partitions: Vec<PartitionIndex>,
+    random: &mut Stream,
+) -> Vec<Vec<PartitionIndex>> {
+    let (members, count) = (spec.members as usize, partitions.len());
+    let mut assignment = vec![Vec::new(); members];
+    let sharing = spec.settings.rules.members_per_partition(members, count);
+    if sharing.is_some() {
+        shuffle(&mut partitions, random);
+    } else {
+        for own in &mut assignment {
+            own.push(partitions[random.below(count as u64) as usize]);
+        }
+        partitions.retain(|it| assignment.iter().all(|own| own[0] != *it));
+    }
+    let shares = partitions
+        .iter()
+        .flat_map(|&it| std::iter::repeat_n(it, sharing.unwrap_or(1)));
+    for (turn, partition) in shares.enumerate() {
+        assignment[turn % members].push(partition);
+    }
+    assignment.iter_mut().for_each(|own| own.sort());
+    shuffle(&mut assignment, random);
+    assignment
+}
+
+fn shuffle<T>(items: &mut [T], random: &mut Stream) {
+    for last in 1..items.len() {
+        items.swap(last, random.below(last as u64 + 1) as usize);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::share::ShareRules;
+
+    /// Returns the sorted numbers of partitions of each member, and of members of each partition.
+    fn counts(rules: ShareRules, members: u32, partitions: u32, seed: u64) -> [Vec<usize>; 2] {
+        let spec = ShareGroupSpec {
+            members,
+            settings: rules.settings(),
+            ..Default::default()
+        };
+        let all = Vec::from_iter((0..partitions).map(PartitionIndex));
+        let assignment = assign(&spec, all.clone(), &mut Streams::new(seed).stream("g", "a"));
+        let readers = all
+            .iter()
+            .map(|it| assignment.iter().filter(|own| own.contains(it)).count());
+        let mut counts = [
+            Vec::from_iter(assignment.iter().map(Vec::len)),
+            readers.collect(),
+        ];
+        counts.iter_mut().for_each(|it| it.sort());
+        counts
+    }
+
+    #[test]
+    fn each_version_has_its_own_assignment() {
+        use ShareRules::*;
+        for seed in 0..20 {
+            assert_eq!(counts(Kafka40, 2, 3, seed), [vec![3; 2], vec![2; 3]]);
+            assert_eq!(counts(Kafka42, 2, 5, seed), [vec![2, 3], vec![1; 5]]);
+            assert_eq!(counts(Kafka44, 4, 3, seed), [vec![1, 1, 2, 2], vec![2; 3]]);
+            assert!(counts(Kafka41, 4, 4, seed).iter().all(|it| it[0] > 0));
+        }
+        assert!(
+            (0..20).any(|seed| counts(Kafka41, 4, 4, seed)[1][3] > 1),
+            "hashes collide"
+        );
+    }
+}

@@ -1,0 +1,188 @@
+//! The leader acquires records for members, and applies their acknowledgements.
+
+use std::ops::Range;
+
+use super::{Partition, ShareContext};
+use crate::engine::SimTime;
+use crate::protocol::Offset;
+use crate::protocol::controller::BrokerId;
+use crate::protocol::node::{ShareRecords, ShareResponse};
+use crate::protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
+use crate::spec::is_every_nth;
+
+// Kafka's ids of the acknowledgement types (KIP-932).
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
+
+impl Partition {
+    /// Returns the offsets that a fetch can read at a broker; possibly an empty range.
+    /// `None` at the lock limit, or if the broker is not the newest leader.
+    pub(crate) fn readable(
+        &mut self,
+        broker: BrokerId,
+        cx: &mut ShareContext<'_>,
+    ) -> Option<Range<Offset>> {
+        if self.find_leader(cx) != Some(broker) || !self.leader.can_acquire() {
+            return None;
+        }
+        self.awaits_reset = false;
+        let rules = self.spec.settings.rules;
+        if rules.notices_deletion_by_fetch() && self.leader.next_fetch_offset() < self.log_start() {
+            self.leader.log_start_moved(self.log_start());
+        }
+        // After an unclean election this can be above the log's end. The group then waits, and skips
+        // the new records below it: `SharePartition.updateCacheAndOffsets` never lowers an offset.
+        let from = self.leader.next_fetch_offset().max(self.log_start());
+        Some(from..self.log.high_watermark)
+    }
+
+    pub(crate) fn bytes(&self, offsets: Range<Offset>, cx: &ShareContext<'_>) -> u64 {
+        cx.arena.records.fit(self.log.term, offsets, u64::MAX).1
+    }
+
+    /// Reads up to `max_bytes` at the offset `from`, and adds the acquired records to a response.
+    /// Only the first batch of a response may be larger.
+    pub(crate) fn acquire(
+        &mut self,
+        member: MemberId,
+        from: Offset,
+        max_bytes: u64,
+        response: &mut ShareResponse,
+        cx: &mut ShareContext<'_>,
+    ) {
+        let (rules, log, records) = (self.spec.settings.rules, self.log, &cx.arena.records);
+        let taken = response.acquired.iter().map(|it| it.last + 1 - it.first);
+        let max_records = if rules.fetch_has_record_limit() {
+            self.spec
+                .max_records
+                .saturating_sub(taken.sum::<Offset>() as u32)
+        } else {
+            u32::MAX
+        };
+        let end = log.high_watermark;
+        let (count, _) = records.fit(log.term, from..end, max_bytes);
+        if count == 0 && response.bytes > 0 {
+            return;
+        }
+        let batch_last = |offset| {
+            if rules.fetches_whole_batches() {
+                records.batch(log.term, offset, end).end - 1
+            } else {
+                offset
+            }
+        };
+        let last = if rules.fetches_whole_batches() {
+            batch_last(from + count.max(1) - 1)
+        } else {
+            end.min(self.fetch_end(from)) - 1
+        };
+        let fetched = OffsetRange::new(from, last);
+        let acquired =
+            self.leader
+                .acquire_within(member, max_records, fetched, &batch_last, cx.now.into());
+        let Some(last) = acquired.last().map(|it| it.range.last) else {
+            return;
+        };
+        // The response has whole batches, even if the member gets only a part of one.
+        let sent = records.batch(log.term, from, end).start..batch_last(last) + 1;
+        let bytes = self.bytes(sent.clone(), cx);
+        response.bytes += bytes;
+        let behind = (bytes / (sent.end - sent.start) as u64).saturating_mul((end - from) as u64);
+        if behind > cx.config.partitions[self.index].cached_bytes {
+            response.uncached_bytes += bytes;
+        }
+        response
+            .acquired
+            .extend(acquired.iter().map(|it| ShareRecords {
+                partition: self.index,
+                first: it.range.first,
+                last: it.range.last,
+                delivery_count: it.delivery_count,
+                term: log.term,
+                high_watermark: end,
+            }));
+        self.trace("fetch", Some((member, (from, last))), cx);
+        self.schedule_lock_check(cx.now);
+        self.flush(cx);
+    }
+
+    /// Returns the exclusive end offset of a fetch that starts at `from` and covers
+    /// `max.poll.records` available records.
+    fn fetch_end(&self, from: Offset) -> Offset {
+        let skipped = self
+            .leader
+            .runs()
+            .filter(|(range, record)| range.last >= from && !record.is_available());
+        skipped.fold(
+            from + Offset::from(self.spec.max_records),
+            |to, (range, _)| {
+                if range.first < to {
+                    to + range.last + 1 - range.first.max(from)
+                } else {
+                    to
+                }
+            },
+        )
+    }
+
+    /// Releases the records of a member whose connection to a broker has closed.
+    pub(crate) fn release(
+        &mut self,
+        broker: BrokerId,
+        member: MemberId,
+        cx: &mut ShareContext<'_>,
+    ) {
+        if self.find_leader(cx) == Some(broker)
+            && let Some(write) = self.leader.release_member(member)
+        {
+            self.send(write, cx);
+            self.flush(cx);
+        }
+    }
+
+    /// Applies the acknowledgements of one request. Returns when their write completes.
+    pub(crate) fn acknowledge(
+        &mut self,
+        member: MemberId,
+        records: &[ShareRecords],
+        cx: &mut ShareContext<'_>,
+    ) -> SimTime {
+        let offsets = (records[0].first, records[records.len() - 1].last);
+        self.trace("acknowledge", Some((member, offsets)), cx);
+        let spec = &self.spec;
+        let mut batches: Vec<AcknowledgeBatch> = Vec::new();
+        for acquired in records {
+            let offsets = acquired.first..=acquired.last;
+            for offset in offsets.filter(|&offset| !is_every_nth(spec.forget_every, offset)) {
+                let ack_type = if is_every_nth(spec.reject_every, offset) {
+                    REJECT
+                } else if is_every_nth(spec.release_every, offset) && acquired.delivery_count == 1 {
+                    RELEASE
+                } else {
+                    ACCEPT
+                };
+                match batches.last_mut() {
+                    Some(batch)
+                        if spec.settings.rules.merges_acknowledgements()
+                            && batch.range.last + 1 == offset
+                            && batch.types == [ack_type] =>
+                    {
+                        batch.range.last = offset;
+                    }
+                    _ => batches.push(AcknowledgeBatch::all(offset, offset, ack_type)),
+                }
+            }
+        }
+        // The acknowledgement fails if the lock has expired or the leader has changed.
+        let Ok(Some(write)) = self.leader.acknowledge(member, &batches) else {
+            self.counts.refused += batches.iter().map(|it| it.range.len() as u64).sum::<u64>();
+            return cx.now;
+        };
+        let finished = batches.iter().filter(|batch| batch.types != [RELEASE]);
+        self.counts.acknowledged += finished.map(|batch| batch.range.len() as u64).sum::<u64>();
+        self.send(write, cx);
+        self.flush(cx);
+        self.last_arrival + self.spec.write_latency
+    }
+}

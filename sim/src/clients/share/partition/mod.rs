@@ -1,0 +1,493 @@
+//! One partition of a share group: its leader, the share coordinator and the group coordinator.
+//!
+//! A "write" sends the state of records from the leader to the share coordinator, which persists
+//! it.
+
+mod delivery;
+
+use std::sync::Arc;
+
+use super::ShareContext;
+use super::writes::{WriteFaults, WriteOutcome};
+use crate::clients::RETRY_BACKOFF;
+use crate::clients::timer_queue::TimerQueue;
+use crate::engine::SimTime;
+use crate::event::Event;
+use crate::event::reader::{ReaderPartition, SharePartitionEvent, ShareView};
+use crate::hardware::scheduled::ShareEvent;
+use crate::protocol::client::OffsetReset;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::{Generation, Replica};
+use crate::protocol::share::{
+    MemberId, PersisterError, SharePartition, ShareState, StateSummary, StateWrite,
+    UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
+};
+use crate::protocol::{Offset, TermId};
+use crate::spec::ShareGroupSpec;
+use crate::summary::ShareCounts;
+
+/// A pending step of a partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Step {
+    WriteArrives {
+        write: StateWrite,
+        outcome: WriteOutcome,
+    },
+    WriteResponse {
+        write: StateWrite,
+        error: Option<PersisterError>,
+    },
+    /// The leader releases the records whose acquisition locks have expired.
+    LockCheck,
+    /// To compute the lag, the group coordinator reads the state summary, and later the end offset.
+    FirstRead,
+    SecondRead {
+        read_at: SimTime,
+        summary: StateSummary,
+    },
+    FailOver,
+    MoveLogStart(Offset),
+    /// An administrator sets the group's start offset (AlterShareGroupOffsets).
+    Alter(Offset),
+}
+
+impl Step {
+    /// Its name in traces.
+    fn name(&self) -> &'static str {
+        match self {
+            Step::WriteArrives { .. } => "write-arrives",
+            Step::WriteResponse { .. } => "write-answered",
+            Step::LockCheck => "lock-timeout-check",
+            Step::FirstRead => "first-reading",
+            Step::SecondRead { .. } => "second-reading",
+            Step::FailOver => "fail-over",
+            Step::MoveLogStart(_) => "log-start-moves",
+            Step::Alter(_) => "offset-altered",
+        }
+    }
+}
+
+/// The log of a partition's leader.
+#[derive(Clone, Copy, Debug)]
+struct Log {
+    term: TermId,
+    start: Offset,
+    high_watermark: Offset,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Partition {
+    id: ReaderPartition,
+    spec: Arc<ShareGroupSpec>,
+    pub index: PartitionIndex,
+    timers: TimerQueue<Step>,
+    /// The leader's in-memory state of the records.
+    leader: SharePartition,
+    leader_epoch: i32,
+    /// The process that leads the partition.
+    led_by: (BrokerId, Generation),
+    /// The state that the share coordinator has stored.
+    persisted: ShareState,
+    /// The log of the last leader that the group reached.
+    log: Log,
+    /// The committed records that were truncated from that log.
+    truncated: Offset,
+    /// The log start offset that `spec.log_starts` has set, only for this group.
+    moved_log_start: Offset,
+    /// Whether a member has fetched.
+    pub has_started: bool,
+    /// Whether a new leader has found no start offset, and has had no fetch yet.
+    awaits_reset: bool,
+    /// The start offset at the first fetch.
+    first_offset: Offset,
+    /// The last fetch offset, whose position in the log the leader has cached.
+    pub cached_offset: Option<Offset>,
+    /// The time of the next check for expired locks, if any.
+    lock_check_at: Option<SimTime>,
+    pub counts: ShareCounts,
+    /// The active faults of writes to the share coordinator.
+    pub faults: WriteFaults,
+    /// The arrival time of the most recently sent write.
+    last_arrival: SimTime,
+}
+
+impl Partition {
+    /// Creates the partition and schedules its first steps.
+    pub(super) fn new(
+        id: ReaderPartition,
+        spec: &Arc<ShareGroupSpec>,
+        index: PartitionIndex,
+        describe_at: SimTime,
+        cx: &mut ShareContext<'_>,
+    ) -> Self {
+        cx.environment
+            .share_groups
+            .entry(index)
+            .or_default()
+            .push(id.reader as u16);
+        let persisted = if spec.offset_reset.is_some() {
+            ShareState::initialized(0, UNINITIALIZED_OFFSET)
+        } else if spec.written_before_upgrade {
+            ShareState::restored(0, 0, 0, UNKNOWN_COUNT, Vec::new())
+        } else {
+            ShareState::initialized(0, 0)
+        };
+        let mut this = Partition {
+            id,
+            spec: spec.clone(),
+            index,
+            timers: TimerQueue::default(),
+            leader: SharePartition::new(spec.settings, 0),
+            leader_epoch: -1,
+            led_by: (
+                cx.config.partitions[index].hosts[0].broker,
+                Generation::default(),
+            ),
+            persisted,
+            log: Log {
+                term: TermId::EMPTY,
+                start: 0,
+                high_watermark: 0,
+            },
+            truncated: 0,
+            moved_log_start: 0,
+            has_started: false,
+            awaits_reset: false,
+            first_offset: 0,
+            cached_offset: None,
+            lock_check_at: None,
+            counts: ShareCounts::default(),
+            faults: WriteFaults::default(),
+            last_arrival: SimTime::ZERO,
+        };
+        this.take_over(cx);
+        this.timers.add(describe_at, Step::FirstRead);
+        for &at in &spec.fail_overs {
+            this.timers.add(at, Step::FailOver);
+        }
+        for &(at, offset) in &spec.log_starts {
+            this.timers.add(at, Step::MoveLogStart(offset));
+        }
+        for &(at, offset) in &spec.alterations {
+            this.timers.add(at, Step::Alter(offset));
+        }
+        this.flush(cx);
+        this
+    }
+
+    /// Schedules the new steps.
+    fn flush(&mut self, cx: &mut ShareContext<'_>) {
+        for at in self.timers.unscheduled.drain(..) {
+            cx.schedule(at, self.id.reader as u16, ShareEvent::Step(self.index));
+        }
+    }
+
+    pub(super) fn view(&self) -> ShareView<'_> {
+        ShareView {
+            leader: &self.leader,
+            persisted: self.summary(),
+            log_start: self.log_start(),
+            high_watermark: self.log.high_watermark,
+            truncated: self.truncated,
+            first_offset: self.first_offset,
+            starts_at_end: (!self.has_started || self.awaits_reset)
+                && self.persisted.start_offset() == UNINITIALIZED_OFFSET
+                && self.spec.offset_reset == Some(OffsetReset::Latest),
+            acknowledged: self.counts.acknowledged,
+        }
+    }
+
+    fn emit(&self, event: SharePartitionEvent, cx: &mut ShareContext<'_>) {
+        cx.environment
+            .emit_share(self.id, event, self.view(), cx.observer);
+    }
+
+    fn trace(
+        &self,
+        kind: &'static str,
+        records: Option<(MemberId, (Offset, Offset))>,
+        cx: &mut ShareContext<'_>,
+    ) {
+        let (member, offsets) = records.unzip();
+        let event = Event::Share {
+            kind,
+            actor: &self.spec.name,
+            partition: self.index.index(),
+            member,
+            offsets,
+        };
+        cx.environment.trace(event, cx.observer);
+    }
+
+    /// Moves to the newest leader and its log. Returns its broker, unless it no longer leads.
+    pub(super) fn find_leader(&mut self, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
+        let (host, last) = cx.view().latest_leader(self.index);
+        let broker = &cx.brokers[host.broker.index()];
+        let replica = broker.replica(host.replica);
+        let is_leading = broker.is_serving() && replica.state().is_leading();
+        let end = last.high_watermark;
+        if is_leading {
+            let process = (host.broker, broker.incarnation());
+            self.set_leader(process, replica, replica.log().high_watermark, cx);
+        } else if replica.term() == self.log.term && end > self.log.high_watermark {
+            // It committed more records before it stopped.
+            self.set_leader(self.led_by, replica, end, cx);
+        }
+        is_leading.then_some(host.broker)
+    }
+
+    /// A new process reads the persisted state.
+    fn set_leader(
+        &mut self,
+        process: (BrokerId, Generation),
+        leader: &Replica,
+        high_watermark: Offset,
+        cx: &mut ShareContext<'_>,
+    ) {
+        if leader.term() != self.log.term {
+            let end = self.log.high_watermark.min(leader.log().log_end_offset);
+            let difference = cx
+                .arena
+                .records
+                .history
+                .difference(self.log.term, leader.term(), end);
+            self.truncated += self.log.high_watermark - difference.map_or(end, |it| it.start);
+        }
+        let log_start = self.log_start();
+        self.log = Log {
+            term: leader.term(),
+            start: leader.log_start_offset(),
+            high_watermark,
+        };
+        if std::mem::replace(&mut self.led_by, process) != process {
+            self.take_over(cx);
+            self.awaits_reset = self.persisted.start_offset() == UNINITIALIZED_OFFSET;
+        } else if !self.has_started || self.awaits_reset {
+            // The reset policy applies to the log at the time of the first fetch.
+            self.read_state(cx);
+        } else if self.log_start() > log_start {
+            self.notice_log_start(cx);
+        }
+    }
+
+    fn log_start(&self) -> Offset {
+        self.log.start.max(self.moved_log_start)
+    }
+
+    /// Tells the leader the log start offset, unless it has to find out by a fetch.
+    fn notice_log_start(&mut self, cx: &mut ShareContext<'_>) {
+        if !self.spec.settings.rules.notices_deletion_by_fetch() {
+            self.leader.log_start_moved(self.log_start());
+        }
+        self.emit(SharePartitionEvent::Moved, cx);
+    }
+
+    /// Returns the lowest offset that may still be delivered, also after a failover or an alteration.
+    pub(crate) fn first_needed(&self) -> Offset {
+        let altered = self.spec.alterations.iter().map(|&(_, offset)| offset);
+        let start = match self.persisted.start_offset() {
+            UNINITIALIZED_OFFSET => self.leader.start_offset(),
+            persisted => persisted,
+        };
+        altered.fold(start, Offset::min).max(self.log_start())
+    }
+
+    /// Returns the share coordinator's summary.
+    fn summary(&self) -> StateSummary {
+        let mut summary = self.persisted.summary();
+        if !self.spec.settings.rules.reports_lag() {
+            summary.delivery_complete_count = UNKNOWN_COUNT;
+        }
+        summary
+    }
+
+    /// Starts a new leader epoch from the persisted state.
+    fn take_over(&mut self, cx: &mut ShareContext<'_>) {
+        self.leader_epoch += 1;
+        self.read_state(cx);
+    }
+
+    /// The leader reads the persisted state.
+    fn read_state(&mut self, cx: &mut ShareContext<'_>) {
+        self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
+        self.cached_offset = None;
+        // `SharePartition.startOffsetDuringInitialization`
+        let reset_offset = match self.spec.offset_reset {
+            Some(OffsetReset::Latest) => self.log.high_watermark,
+            _ => self.log_start(),
+        };
+        let read = self.persisted.read(self.leader_epoch);
+        self.leader
+            .initialize(read, reset_offset)
+            .expect("the persisted state is sound");
+        if !self.has_started {
+            self.first_offset = self.leader.start_offset();
+        }
+        self.notice_log_start(cx);
+    }
+
+    /// Whether the group coordinator gets a response from the leader. The coordinator has no fixed
+    /// broker, so any other broker that reaches the leader can be it.
+    fn coordinator_reaches(leader: BrokerId, cx: &ShareContext<'_>) -> bool {
+        let mut others = (0..cx.brokers.len() as u16)
+            .map(BrokerId)
+            .filter(|&it| it != leader);
+        cx.brokers.len() == 1 || others.any(|it| !cx.environment.network.cannot_fetch(it, leader))
+    }
+
+    /// Takes the next step, or postpones it until the leader responds. Returns the broker whose
+    /// waiting fetches may have records now.
+    pub(super) fn on_timer(&mut self, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
+        let leader = self
+            .find_leader(cx)
+            .filter(|&it| !cx.environment.machines[it].is_paused());
+        let step = self.timers.next()?;
+        let is_possible = match step {
+            Step::LockCheck => leader.is_some(),
+            Step::FirstRead | Step::SecondRead { .. } => {
+                leader.is_some_and(|it| Self::coordinator_reaches(it, cx))
+            }
+            _ => true,
+        };
+        if is_possible {
+            self.trace(step.name(), None, cx);
+            self.step(step, cx);
+        } else {
+            self.timers.add(cx.now + RETRY_BACKOFF, step);
+        }
+        self.flush(cx);
+        leader
+    }
+
+    fn step(&mut self, step: Step, cx: &mut ShareContext<'_>) {
+        let now = cx.now;
+        match step {
+            Step::WriteArrives { write, outcome } => {
+                let error = self.deliver(&write, outcome);
+                self.timers.add(
+                    now + self.spec.write_latency,
+                    Step::WriteResponse { write, error },
+                );
+            }
+            Step::WriteResponse { write, error } => {
+                if self.complete_write(&write, error.is_none(), cx)
+                    && error == Some(PersisterError::FencedStateEpoch)
+                {
+                    self.read_state(cx);
+                }
+            }
+            Step::LockCheck => self.expire_locks(cx),
+            Step::FirstRead => {
+                self.emit(SharePartitionEvent::SummaryRead, cx);
+                self.timers.add(
+                    now + self.spec.describe_gap,
+                    Step::SecondRead {
+                        read_at: now,
+                        summary: self.summary(),
+                    },
+                );
+            }
+            Step::SecondRead { read_at, summary } => {
+                self.describe(summary, cx);
+                // The second read may have waited for a leader.
+                self.timers.add(
+                    now.max(read_at + self.spec.describe_interval),
+                    Step::FirstRead,
+                );
+            }
+            Step::FailOver => self.take_over(cx),
+            Step::MoveLogStart(offset) => {
+                self.moved_log_start = self.moved_log_start.max(offset);
+                self.notice_log_start(cx);
+            }
+            Step::Alter(offset) => {
+                self.persisted.alter(offset);
+                self.emit(SharePartitionEvent::Altered(offset), cx);
+                self.read_state(cx);
+            }
+        }
+    }
+
+    /// Applies a write unless it is lost. Returns the error that the leader will see.
+    fn deliver(&mut self, write: &StateWrite, outcome: WriteOutcome) -> Option<PersisterError> {
+        let mut apply = || self.persisted.write(write, self.spec.settings.rules).err();
+        let unavailable = Some(PersisterError::CoordinatorNotAvailable);
+        match outcome {
+            WriteOutcome::Arrives => apply(),
+            WriteOutcome::Lost => unavailable,
+            WriteOutcome::ResponseLost => apply().or(unavailable),
+        }
+    }
+
+    /// Passes the result of a write to the leader, and returns true.
+    ///
+    /// Ignores the result and returns false if the leader epoch or the state epoch has changed.
+    /// Write numbers restart in each epoch, so the number could now identify a different write.
+    fn complete_write(
+        &mut self,
+        write: &StateWrite,
+        written: bool,
+        cx: &mut ShareContext<'_>,
+    ) -> bool {
+        self.emit(SharePartitionEvent::WriteReturned, cx);
+        let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
+        if is_current {
+            self.leader.complete_write(write.number, written);
+            self.emit(SharePartitionEvent::WriteCompleted, cx);
+        }
+        is_current
+    }
+
+    /// The group coordinator has read the summary and the end offset, and reports the lag.
+    fn describe(&self, summary: StateSummary, cx: &mut ShareContext<'_>) {
+        let is_lag_known =
+            summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
+        let response = share_offset(Ok(summary), Some(self.log.high_watermark));
+        let lag = is_lag_known.then_some(response.lag);
+        self.emit(
+            SharePartitionEvent::Described {
+                summary,
+                response,
+                lag,
+            },
+            cx,
+        );
+    }
+
+    /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
+    fn send(&mut self, write: StateWrite, cx: &mut ShareContext<'_>) {
+        self.counts.writes += 1;
+        let (outcome, extra) = (self.faults.outcome(), self.faults.extra());
+        let will_fail = outcome != WriteOutcome::Arrives;
+        self.emit(SharePartitionEvent::WriteSent { will_fail }, cx);
+        self.counts.writes_failed += u64::from(will_fail);
+        self.counts.writes_late += u64::from(!extra.is_zero());
+        // No write overtakes another.
+        let arrives = self
+            .last_arrival
+            .max(cx.now + self.spec.write_latency + extra);
+        self.last_arrival = arrives;
+        self.timers
+            .add(arrives, Step::WriteArrives { write, outcome });
+    }
+
+    fn schedule_lock_check(&mut self, now: SimTime) {
+        let Some(expiry) = self.leader.next_expiry() else {
+            return;
+        };
+        let at = SimTime::from_millis(expiry.as_millis() as u64).max(now);
+        if self.lock_check_at.is_none_or(|scheduled| at < scheduled) {
+            self.lock_check_at = Some(at);
+            self.timers.add(at, Step::LockCheck);
+        }
+    }
+
+    fn expire_locks(&mut self, cx: &mut ShareContext<'_>) {
+        let now = cx.now;
+        self.lock_check_at = None;
+        while let Some(write) = self.leader.expire_lock(now.into()) {
+            self.send(write, cx);
+        }
+        self.schedule_lock_check(now);
+    }
+}

@@ -1,0 +1,76 @@
+//! Faults of writes to the share coordinator.
+
+use crate::engine::SimDuration;
+use crate::spec::FaultKind;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WriteOutcome {
+    Arrives,
+    Lost,
+    ResponseLost,
+}
+
+/// The faults that are active at the same time.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WriteFaults {
+    /// The kind of each, and the time that it adds to a write.
+    active: Vec<(FaultKind, SimDuration)>,
+}
+
+impl WriteFaults {
+    /// Starts or ends a fault.
+    pub(crate) fn set(&mut self, fault: (FaultKind, SimDuration), is_active: bool) {
+        if is_active {
+            self.active.push(fault);
+        } else if let Some(at) = self.active.iter().position(|active| *active == fault) {
+            self.active.remove(at);
+        }
+    }
+
+    /// Returns the outcome of a write that is sent now. A lost write takes precedence over a lost
+    /// response.
+    pub(crate) fn outcome(&self) -> WriteOutcome {
+        let has = |kind| self.active.iter().any(|fault| fault.0 == kind);
+        match (
+            has(FaultKind::ShareWriteFails),
+            has(FaultKind::ShareWriteResponseLost),
+        ) {
+            (true, _) => WriteOutcome::Lost,
+            (false, true) => WriteOutcome::ResponseLost,
+            (false, false) => WriteOutcome::Arrives,
+        }
+    }
+
+    /// Returns the extra latency of a write that is sent now.
+    pub(crate) fn extra(&self) -> SimDuration {
+        self.active.iter().map(|&(_, extra)| extra).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn faults_add_up_and_end_one_by_one() {
+        let mut faults = WriteFaults::default();
+        let fails = (FaultKind::ShareWriteFails, SimDuration::ZERO);
+        let lost = (FaultKind::ShareWriteResponseLost, SimDuration::ZERO);
+        let late = (FaultKind::ShareWriteLate, SimDuration::from_millis(3));
+        for fault in [lost, late, late, fails] {
+            faults.set(fault, true);
+        }
+        assert_eq!(
+            (faults.outcome(), faults.extra()),
+            (WriteOutcome::Lost, SimDuration::from_millis(6))
+        );
+        faults.set(fails, false);
+        faults.set(late, false);
+        assert_eq!(
+            (faults.outcome(), faults.extra()),
+            (WriteOutcome::ResponseLost, SimDuration::from_millis(3))
+        );
+        faults.set(lost, false);
+        assert_eq!(faults.outcome(), WriteOutcome::Arrives);
+    }
+}

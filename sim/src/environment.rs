@@ -1,0 +1,488 @@
+//! Everything outside the nodes, and how their [`Effects`] change it.
+//!
+//! A *handler* is a node's function for one message or timer. A *machine* is the host of a broker.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
+use crate::event::reader::{
+    MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
+};
+use crate::event::{self, Observer};
+use crate::hardware::machine::Machine;
+use crate::hardware::network::{Envelope, MessageId, Network, Peer};
+use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
+use crate::monitor::{Monitor, Reporter};
+use crate::protocol::controller::kraft::ControllerError;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::{
+    self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
+    Effects, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
+};
+use crate::protocol::{Offset, ProduceError, TimeMs};
+use crate::summary::{ProducerCount, TimestampStats};
+use crate::timestamps::Timestamps;
+use crate::view::{LatestLeader, View};
+
+/// The event queue, the network, the machines and the monitor.
+#[derive(Clone)]
+pub(crate) struct Environment {
+    pub scheduler: Scheduler<Scheduled>,
+    pub network: Network,
+    /// Indexed by broker.
+    pub machines: Vec<Machine>,
+    /// Indexed by partition.
+    pub leaders: Vec<LatestLeader>,
+    pub monitor: Monitor,
+    /// The random stream that decides the controller's races.
+    pub races: Stream,
+    /// `None` unless a topic has a timestamp policy.
+    pub timestamps: Option<Box<Timestamps>>,
+    /// Messages that are delivered as soon as the current handler returns.
+    pub notifications: VecDeque<Envelope>,
+    /// The indices of the share groups that read each partition.
+    pub share_groups: BTreeMap<PartitionIndex, Vec<u16>>,
+}
+
+impl Environment {
+    /// Returns the effects of a node that does not write to ZooKeeper.
+    pub(crate) fn effects<'a>(
+        &'a mut self,
+        node: NodeId,
+        config: &'a Config,
+        observer: &'a mut dyn Observer,
+    ) -> NodeEffects<'a> {
+        NodeEffects {
+            node,
+            config,
+            environment: self,
+            zookeeper: None,
+            observer,
+        }
+    }
+
+    /// Returns read access to the brokers and their environment.
+    pub(crate) fn view<'a>(
+        &'a self,
+        config: &'a Config,
+        arena: &'a node::Arena,
+        brokers: &'a [node::Broker],
+    ) -> View<'a> {
+        View {
+            config,
+            history: &arena.records.history,
+            brokers,
+            machines: &self.machines,
+            network: &self.network,
+            leaders: &self.leaders,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn emit_mirror(
+        &mut self,
+        id: ReaderPartition,
+        event: MirrorEvent,
+        state: MirrorView<'_>,
+        observer: &mut dyn Observer,
+    ) {
+        self.monitor
+            .on_mirror_event(id, event, state, self.scheduler.now(), observer);
+    }
+
+    pub(crate) fn emit_share(
+        &mut self,
+        id: ReaderPartition,
+        event: SharePartitionEvent,
+        state: ShareView<'_>,
+        observer: &mut dyn Observer,
+    ) {
+        self.monitor
+            .on_share_event(id, event, state, self.scheduler.now(), observer);
+    }
+
+    #[inline(always)]
+    pub(crate) fn count(&mut self, count: ProducerCount) {
+        self.monitor.stats.count(count, self.scheduler.now());
+    }
+
+    /// Emits an event that only a trace of messages needs.
+    #[inline]
+    pub(crate) fn trace(&self, event: event::Event<'_>, observer: &mut dyn Observer) {
+        if self.monitor.interest.messages {
+            observer.emit(self.scheduler.now(), event);
+        }
+    }
+
+    /// Sends a message at the time `at`.
+    #[inline(always)]
+    pub(crate) fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
+        let id = self.network.store(envelope);
+        self.transmit(id, at, observer);
+    }
+
+    fn transmit(&mut self, id: MessageId, at: SimTime, observer: &mut dyn Observer) {
+        let envelope = self.network.peek(id);
+        if matches!(envelope.message.body, Body::Closed)
+            && let Some(resets) =
+                &mut self.machines[self.network.link(envelope.connection).broker].resets
+        {
+            resets.insert(envelope.connection, self.network.take(id));
+            return;
+        }
+        let arrives = self.network.arrival(id, at);
+        self.monitor
+            .on_sent(self.network.peek(id), &self.network, at, arrives);
+        if self.monitor.interest.messages {
+            let (message, departs) = (self.network.describe(id), at);
+            observer.emit(
+                self.scheduler.now(),
+                event::Event::MessageSent { message, departs },
+            );
+        }
+        match arrives {
+            Some(at) => self.scheduler.schedule(at, Scheduled::Deliver(id)),
+            None => {
+                self.network.enqueue(id, at);
+                self.advance_transfers();
+            }
+        }
+    }
+
+    /// Reports a message that bypasses the network. It is sent and arrives now.
+    pub(crate) fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
+        if self.monitor.interest.messages {
+            let message = self.network.describe_as(u32::MAX, envelope);
+            let departs = self.scheduler.now();
+            observer.emit(departs, event::Event::MessageSent { message, departs });
+            observer.emit(
+                departs,
+                event::Event::MessageArrived {
+                    message,
+                    is_deferred: false,
+                },
+            );
+        }
+    }
+
+    /// Schedules the arrival of the messages that have passed the shared resources by now.
+    #[inline(never)]
+    pub(crate) fn advance_transfers(&mut self) {
+        let (now, scheduler) = (self.scheduler.now(), &mut self.scheduler);
+        let deliver = |id, at| scheduler.schedule(at, Scheduled::Deliver(id));
+        if let Some(at) = self.network.advance(now, deliver) {
+            scheduler.schedule(at, Scheduled::Transfer);
+        }
+    }
+
+    fn notify(&mut self, connection: ConnectionId, message: Message) {
+        self.notifications.push_back(Envelope {
+            connection,
+            is_request: true,
+            message,
+        });
+    }
+
+    /// Closes the connection of a fetcher. The leader is notified immediately, and the follower
+    /// over the network if `notifies_client`.
+    fn reset(
+        &mut self,
+        connection: ConnectionId,
+        notifies_client: bool,
+        observer: &mut dyn Observer,
+    ) {
+        let Some(generation) = self.network.reset(connection) else {
+            return;
+        };
+        let message = Message {
+            generation,
+            body: Body::Closed,
+        };
+        self.notify(connection, message.clone());
+        if notifies_client {
+            self.send(
+                Envelope {
+                    connection,
+                    is_request: false,
+                    message,
+                },
+                self.scheduler.now(),
+                observer,
+            );
+        }
+    }
+
+    /// The operating system closes the connections of a process that has ended.
+    fn on_stopped(&mut self, broker: BrokerId, observer: &mut dyn Observer) {
+        let fetchers = self
+            .network
+            .links()
+            .filter_map(|(connection, link)| match link.peer {
+                Peer::Fetcher(follower, _) if follower == broker || link.broker == broker => {
+                    Some((connection, follower != broker))
+                }
+                _ => None,
+            });
+        for (connection, notifies_client) in fetchers.collect::<Vec<_>>() {
+            self.reset(connection, notifies_client, observer);
+        }
+        for event in self.machines[broker].stop() {
+            self.scheduler.schedule(self.scheduler.now(), event);
+        }
+    }
+}
+
+/// The effects of one node during one handler.
+pub(crate) struct NodeEffects<'a> {
+    pub node: NodeId,
+    pub config: &'a Config,
+    pub environment: &'a mut Environment,
+    /// The controller node, which acts as ZooKeeper for a broker's blocking ISR writes.
+    pub zookeeper: Option<&'a mut ControllerNode>,
+    pub observer: &'a mut dyn Observer,
+}
+
+impl NodeEffects<'_> {
+    /// Calls a handler with these effects.
+    pub(crate) fn call<T>(
+        mut self,
+        arena: &mut node::Arena,
+        handler: impl FnOnce(&mut node::Context<'_>) -> T,
+    ) -> T {
+        handler(&mut node::Context {
+            now: self.now(),
+            config: self.config,
+            arena,
+            effects: &mut self,
+        })
+    }
+
+    /// Passes an event to the monitor, and applies its effect on the environment.
+    #[inline(never)]
+    fn report(&mut self, event: &node::Event<'_>) {
+        let now = self.now();
+        if let node::Event::BecameLeader(replica) | node::Event::Resigned(replica) = event {
+            self.environment.leaders[replica.partition()].update(replica);
+        }
+        let Environment {
+            monitor,
+            timestamps,
+            ..
+        } = &mut *self.environment;
+        let broker = if let NodeId::Broker(broker) = self.node {
+            broker
+        } else {
+            BrokerId(0)
+        };
+        monitor.on_event(
+            event,
+            broker,
+            &mut Reporter {
+                config: self.config,
+                now,
+                observer: self.observer,
+            },
+        );
+        match (*event, timestamps) {
+            (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
+                self.environment.on_stopped(broker, self.observer)
+            }
+            (
+                node::Event::RetentionSkewed {
+                    partition,
+                    early,
+                    late,
+                    due,
+                    has_checked,
+                },
+                Some(timestamps),
+            ) => {
+                let stats = TimestampStats {
+                    deleted_early: early,
+                    kept_late: late,
+                    records_due: due,
+                    retention_checks: has_checked.into(),
+                    ..TimestampStats::default()
+                };
+                monitor
+                    .stats
+                    .add_timestamps(timestamps.topic_of(partition.index()), None, &stats);
+            }
+            (node::Event::Process(_, BrokerChangeKind::Started), _) => {
+                for (connection, reset) in self.machine().resets.take().unwrap_or_default() {
+                    self.respond(connection, reset, now);
+                }
+            }
+            (node::Event::HighWatermark { replica, .. }, _) => {
+                let Environment {
+                    scheduler,
+                    share_groups,
+                    ..
+                } = self.environment;
+                let event = ShareEvent::RetryFetches(broker, replica.partition());
+                for &group in share_groups.get(&replica.partition()).into_iter().flatten() {
+                    scheduler.schedule(now, Scheduled::Share(group, event));
+                }
+            }
+            (node::Event::BecameLeader(replica), Some(timestamps)) => {
+                timestamps.elected(
+                    replica.partition().index(),
+                    replica.leader_epoch(),
+                    replica.log().log_end_offset,
+                );
+            }
+            (node::Event::Appended { replica, batch, .. }, Some(timestamps)) => {
+                timestamps.appended(batch, replica, now, monitor, self.observer);
+            }
+            _ => {}
+        }
+    }
+
+    fn now(&self) -> SimTime {
+        self.environment.scheduler.now()
+    }
+
+    fn broker(&self) -> BrokerId {
+        let NodeId::Broker(broker) = self.node else {
+            unreachable!("only brokers have machines")
+        };
+        broker
+    }
+
+    fn machine(&mut self) -> &mut Machine {
+        let broker = self.broker();
+        &mut self.environment.machines[broker]
+    }
+}
+
+impl Effects for NodeEffects<'_> {
+    fn request(&mut self, connection: ConnectionId, message: Message) {
+        self.environment.send(
+            Envelope {
+                connection,
+                is_request: true,
+                message,
+            },
+            self.now(),
+            self.observer,
+        );
+    }
+
+    fn respond(&mut self, connection: ConnectionId, message: Message, at: SimTime) {
+        self.environment.send(
+            Envelope {
+                connection,
+                is_request: false,
+                message,
+            },
+            at,
+            self.observer,
+        );
+    }
+
+    fn notify(&mut self, connection: ConnectionId, message: Message) {
+        self.environment.notify(connection, message);
+    }
+
+    fn set_timer(&mut self, at: SimTime, timer: Timer) {
+        self.environment
+            .scheduler
+            .schedule(at, Scheduled::Timer(self.node, timer));
+    }
+
+    fn emit(&mut self, event: node::Event<'_>) {
+        if self.environment.monitor.tally(&event) {
+            self.report(&event);
+        }
+    }
+
+    fn emits_unchanged(&self) -> bool {
+        self.environment.monitor.interest.idle_fetches
+    }
+
+    fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation) {
+        self.environment
+            .network
+            .connect(self.broker(), leader, number)
+    }
+
+    fn fetch_time(&mut self, connection: ConnectionId) -> Option<SimTime> {
+        self.environment.network.fetch_time(connection, self.now())
+    }
+
+    fn write_to_disk(&mut self) -> Option<SimTime> {
+        let delay = self.machine().disk_delay;
+        (!delay.is_zero()).then(|| self.now() + delay)
+    }
+
+    fn unreachable_until(&mut self, connection: ConnectionId) -> Option<SimTime> {
+        let link = self.environment.network.link(connection);
+        match self.environment.machines[link.broker].resets {
+            Some(_) => Some(SimTime::MAX),
+            None => Some(link.stalled_until()).filter(|&until| until > self.now()),
+        }
+    }
+
+    fn race(&mut self, count: usize) -> usize {
+        let races = match self.node {
+            NodeId::Broker(_) => &mut self.machine().races,
+            _ => &mut self.environment.races,
+        };
+        races.below(count as u64) as usize
+    }
+
+    fn occupy_handler(&mut self) -> Option<SimTime> {
+        let now = self.now();
+        self.machine().occupy_handler(now)
+    }
+
+    fn draw(&mut self, delay: Delay) -> SimDuration {
+        self.machine().draw(delay)
+    }
+
+    fn write_zookeeper(
+        &mut self,
+        proposal: &Proposal,
+    ) -> Result<AlteredPartition, ControllerError> {
+        let (broker, now) = (self.broker(), self.now());
+        let connection = ConnectionId::to_controller(broker);
+        let is_reachable = self.unreachable_until(connection).is_none()
+            && self.environment.network.zookeeper_arrival(broker, now)
+                <= now + self.config.heartbeat_interval();
+        let zookeeper = self
+            .zookeeper
+            .as_mut()
+            .filter(|_| is_reachable)
+            .ok_or(ControllerError::NotController)?;
+        let (written, needs_timer) = zookeeper.write_isr(broker, proposal, now, self.config);
+        if needs_timer {
+            self.environment
+                .scheduler
+                .schedule(now, Scheduled::Timer(NodeId::Controller, Timer::Controller));
+        }
+        written
+    }
+
+    fn wall_clock(&self) -> TimeMs {
+        let timestamps = self.environment.timestamps.as_ref();
+        let clock = timestamps.map(|it| it.broker_clocks[self.broker()]);
+        clock.unwrap_or_default().read_ms(self.now())
+    }
+
+    fn check_timestamps(
+        &mut self,
+        batch: &ProduceBatch,
+        base: Offset,
+    ) -> Result<Option<LargestTimestamp>, ProduceError> {
+        let (broker, now) = (self.broker(), self.now());
+        let Environment {
+            timestamps: Some(timestamps),
+            monitor,
+            ..
+        } = self.environment
+        else {
+            return Ok(None);
+        };
+        timestamps.check(batch, base, broker, now, monitor, self.observer)
+    }
+}

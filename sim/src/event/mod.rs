@@ -1,0 +1,627 @@
+//! The events of a run, and their observers.
+
+mod cause;
+mod change;
+mod evaluation;
+mod log;
+pub(crate) mod reader;
+mod record;
+mod resource;
+mod state;
+
+pub use cause::{Allowance, Cause};
+pub use change::{
+    BrokerChange, BrokerIds, Change, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
+    LeaderChange, LocalRoleChange, Truncation, Unavailability, Unavailable,
+};
+pub use evaluation::{Evaluation, Evaluations};
+pub(crate) use log::Log;
+pub use log::Span;
+pub use record::{Batch, Evidence, RecordEvent, Removal, Replica, Status, Stream};
+pub(crate) use resource::Meter;
+pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
+pub use state::{AbstractState, Condition};
+
+use serde::Serialize;
+
+use crate::engine::SimTime;
+use crate::properties::lag::LagReport;
+use crate::protocol::node::Body;
+pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
+use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
+use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
+use crate::protocol::{Offset, PartitionLeader, ProduceError, ReplicaSlot, TimeMs};
+use crate::spec::{Node, REPLICAS_MAX};
+
+/// Receives the events of a run in order. The state at time 0 is not reported.
+pub trait Observer {
+    /// Returns the optional events that it needs. It may also get others. The result must not change
+    /// during a run.
+    fn interest(&self) -> Interest {
+        Interest::default()
+    }
+
+    /// Handles an event at the virtual time `at`.
+    fn event(&mut self, at: SimTime, event: &Event<'_>);
+}
+
+impl dyn Observer + '_ {
+    #[inline(always)]
+    pub(crate) fn emit<'a, E: Into<Event<'a>>>(&mut self, at: SimTime, event: E) {
+        let event = event.into();
+        self.event(at, &event);
+        // The compiler would call the destructor of `Event` for each record.
+        if !std::mem::needs_drop::<E>() {
+            std::mem::forget(event);
+        }
+    }
+}
+
+/// Selects the frequent events, which slow a run down. Every observer gets the others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Interest {
+    /// [`Event::Record`]. Every observer gets those of failed attempts and batches.
+    pub records: bool,
+    /// [`Event::Step`] and [`Event::IsrCheck`].
+    pub leaders: bool,
+    /// With `leaders`: also the fetches that change no offset. Large clusters have very many.
+    pub idle_fetches: bool,
+    /// [`Event::States`].
+    pub states: bool,
+    /// [`Change::LogsDiffer`], which needs a comparison of the logs.
+    pub divergence: bool,
+    /// [`Event::MessageSent`], [`Event::MessageArrived`], [`Event::Mirror`] and [`Event::Share`].
+    pub messages: bool,
+    /// [`Event::Scheduled`].
+    pub scheduler: bool,
+    /// The first sampling time.
+    pub samples_from: SimTime,
+}
+
+impl Interest {
+    /// Every event, and samples from time 0.
+    pub const ALL: Self = Interest {
+        records: true,
+        leaders: true,
+        idle_fetches: true,
+        states: true,
+        divergence: true,
+        messages: true,
+        scheduler: true,
+        samples_from: SimTime::ZERO,
+    };
+}
+
+/// Everything that a run reports. It is serialised as `{"kind": {fields}}`, with times in nanoseconds.
+///
+/// Brokers are identified by `broker.id`. Partitions are numbered across all topics. Producers,
+/// consumers and faults are identified by their index in the specification.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Event<'a> {
+    /// One partition at a sampling time, before any event at that time. Partitions come in
+    /// ascending order.
+    Sample(Sample<'a>),
+    /// A card, disk or link between racks that can have a limit, at each sampling time. If those
+    /// are rare, it comes about 300 times in a run instead, but at most once a second.
+    Utilisation(Utilisation<'a>),
+    /// The time since the controller last heard from a broker, as often as `Utilisation`.
+    Session {
+        /// The `broker.id`.
+        broker: i32,
+        /// The age of its last contact.
+        silent_ms: TimeMs,
+    },
+    /// One rule's lag of a mirror or share group: for each partition, and then their sum if there
+    /// are several.
+    Lag(&'a LagSample<'a>),
+    /// A member of a share group has fetched records, which one poll will return.
+    SharePolled {
+        /// The group's name in the scenario.
+        group: &'a str,
+        /// The number of records in the poll.
+        records: i64,
+    },
+    /// A leader appended or rejected a batch of a topic with a timestamp policy.
+    Timestamps(TimestampCheck<'a>),
+    /// The periodic ISR check of the leader `broker` evaluated a follower in the ISR.
+    IsrCheck {
+        /// The index of the partition, counted across all topics.
+        partition: usize,
+        /// The leader's `broker.id`.
+        broker: i32,
+        /// The follower's `broker.id`.
+        follower: i32,
+        /// The records that the follower lacks, as far as the leader knows.
+        lag_messages: Offset,
+        /// As in [`StepKind::Fetched`].
+        lag_ms: Option<TimeMs>,
+        /// `replica.lag.time.max.ms`; `None` under a custom ISR rule.
+        limit_ms: Option<TimeMs>,
+        /// The check wants to remove it from the ISR.
+        out_of_sync: bool,
+    },
+    /// A task of a mirror takes a step.
+    Mirror {
+        /// The name of the step, such as `poll` or `offset-flush`.
+        kind: &'static str,
+        /// Its name in the scenario and in reports.
+        actor: &'a str,
+        /// The number of the task, from 0.
+        task: u32,
+    },
+    /// A share group takes a step.
+    Share {
+        /// The name of the step, such as `fetch` or `acknowledge`.
+        kind: &'static str,
+        /// Its name in the scenario and in reports.
+        actor: &'a str,
+        /// The index of the partition, counted across all topics.
+        partition: usize,
+        /// The member that fetches or acknowledges, counted from 1.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        member: Option<u32>,
+        /// The first and the last offset of an acknowledgement.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        offsets: Option<(Offset, Offset)>,
+    },
+    /// The state of each replica, by slot, after a step that may have changed a role, an ISR or a
+    /// broker, or that truncated a log.
+    States {
+        /// The index of the partition, counted across all topics.
+        partition: usize,
+        /// One for each broker that has a replica at some time of the run.
+        replicas: &'a [AbstractState],
+    },
+    /// A node passed a message to the network. It leaves the node at `departs`.
+    MessageSent {
+        /// Its id is the same when it is sent and when it arrives.
+        message: SentMessage<'a>,
+        /// Later than the event if the broker needs time for the request.
+        departs: SimTime,
+    },
+    /// A message reached its destination, which may be stopped. Some messages never arrive.
+    ///
+    /// A message that bypasses the network, such as a client's `Closed`, arrives when it is sent.
+    MessageArrived {
+        /// Its id is the same when it is sent and when it arrives.
+        message: SentMessage<'a>,
+        /// The broker is paused. The message arrives again when the pause ends.
+        is_deferred: bool,
+    },
+    /// The scheduler runs its next event. They are numbered from 1.
+    Scheduled {
+        /// Its position in the run.
+        number: u64,
+    },
+    /// A rare change of a partition, a broker or a fault.
+    #[serde(untagged)]
+    Change(Change),
+    /// A step in the life of records; see [`Interest::records`].
+    #[serde(untagged)]
+    Record(RecordEvent),
+    /// A detail for the history checker.
+    #[serde(untagged)]
+    Evidence(Evidence),
+    /// A leader handled an append, a fetch or an ISR check; see [`Interest::leaders`].
+    #[serde(untagged)]
+    Step(Step<'a>),
+}
+
+impl From<Change> for Event<'_> {
+    #[inline]
+    fn from(event: Change) -> Self {
+        Event::Change(event)
+    }
+}
+
+impl From<RecordEvent> for Event<'_> {
+    #[inline]
+    fn from(event: RecordEvent) -> Self {
+        Event::Record(event)
+    }
+}
+
+impl From<Evidence> for Event<'_> {
+    #[inline]
+    fn from(event: Evidence) -> Self {
+        Event::Evidence(event)
+    }
+}
+
+/// An event that contradicts earlier ones violates a self-check.
+///
+/// # Panics
+/// If an event names a producer, partition or replica that is not in the checker's settings.
+
+/// Passes the events to two observers.
+pub struct Tee<'a, A> {
+    first: &'a mut A,
+    second: &'a mut dyn Observer,
+    second_wants_records: bool,
+}
+
+impl<'a, A> Tee<'a, A> {
+    /// Sampling starts at the later of their two first sampling times.
+    pub fn new(first: &'a mut A, second: &'a mut dyn Observer) -> Self {
+        Tee {
+            second_wants_records: second.interest().records,
+            first,
+            second,
+        }
+    }
+}
+
+impl<A: Observer> Observer for Tee<'_, A> {
+    fn interest(&self) -> Interest {
+        let (a, b) = (self.first.interest(), self.second.interest());
+        Interest {
+            records: a.records || b.records,
+            leaders: a.leaders || b.leaders,
+            idle_fetches: a.idle_fetches || b.idle_fetches,
+            states: a.states || b.states,
+            divergence: a.divergence || b.divergence,
+            messages: a.messages || b.messages,
+            scheduler: a.scheduler || b.scheduler,
+            samples_from: a.samples_from.max(b.samples_from),
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        self.first.event(at, event);
+        let is_wanted = match event {
+            Event::Record(RecordEvent::AttemptFailed { .. } | RecordEvent::Failed { .. }) => true,
+            Event::Record(_) => self.second_wants_records,
+            _ => true,
+        };
+        if is_wanted {
+            self.second.event(at, event);
+        }
+    }
+}
+
+/// A message in the network.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct SentMessage<'a> {
+    /// Unique among the messages in flight.
+    pub id: u32,
+    /// The sender: the client for a request, the server for a response.
+    pub from: &'a Node,
+    /// The receiver.
+    pub to: &'a Node,
+    /// The request, the response or the change of the connection.
+    pub body: &'a Body,
+}
+
+/// The lag of a mirror or share group at a sampling time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct LagSample<'a> {
+    /// The partition that the mirror or share group reads; `None` for the sum of several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<usize>,
+    /// It is the sum, or about the only partition.
+    #[serde(skip)]
+    pub is_total: bool,
+    /// The mirror's or group's name.
+    pub actor: &'a str,
+    /// The name of the rule that computed the lag: one of a mirror's, or `kip-1226`.
+    pub rule: &'static str,
+    /// The reported lag in records; `None` if it is unknown. A sum omits the unknown ones.
+    pub reported: Option<i64>,
+    /// The true lag in records.
+    pub truth: i64,
+    /// The lowest and the highest lag that a correct rule could report from inputs of the same age.
+    /// Both count the records below the true end offset at the time of the rule's read: those that
+    /// are still unprocessed, and those that were unprocessed at the rule's progress. `None` if the
+    /// rule has read nothing of the current topic.
+    #[serde(skip)]
+    pub truth_since_read: Option<(i64, i64)>,
+    /// The records that the mirror has copied, or that the group's members have accepted or
+    /// rejected, since time 0. A repeated record counts again, and a deleted one does not count.
+    pub processed: u64,
+    /// The age of the end offset that the rule uses, in milliseconds.
+    pub end_age_ms: Option<TimeMs>,
+    /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
+    /// in milliseconds.
+    pub progress_age_ms: Option<TimeMs>,
+    /// Counted since time 0.
+    #[serde(skip)]
+    pub rises: QuietRises,
+    /// The offsets behind the reported lag.
+    #[serde(skip)]
+    pub parts: LagParts<'a>,
+}
+
+/// The times that a partition's reported lag rose although its end offset stayed the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QuietRises {
+    /// It counts every report, also those between two samples.
+    pub count: u64,
+    /// The largest rise, in records.
+    pub max: i64,
+    /// The last reported lag and its end offset.
+    pub(crate) last: Option<LagReport>,
+}
+
+impl QuietRises {
+    /// Adds the next report. Returns its rise, as in [`LagReport::rise_since`].
+    pub(crate) fn add(&mut self, report: LagReport) -> Option<i64> {
+        let rise = report.rise_since(self.last.replace(report)?)?;
+        self.count += u64::from(rise > 0);
+        self.max = self.max.max(rise);
+        Some(rise)
+    }
+
+    pub(crate) fn plus(mut self, other: Self) -> Self {
+        self.count += other.count;
+        self.max = self.max.max(other.max);
+        self
+    }
+}
+
+impl LagSample<'_> {
+    /// Returns the sum of the samples of all partitions of a reader; there must be at least one.
+    pub(crate) fn total(samples: &[Self]) -> Self {
+        let sum = samples[1..].iter().copied().fold(samples[0], Self::plus);
+        LagSample {
+            is_total: true,
+            ..sum
+        }
+    }
+
+    /// Adds the sample of another partition. The ages are the larger ones.
+    pub(crate) fn plus(self, other: Self) -> Self {
+        // No age explains the backlog of a partition that the sum omits.
+        let [a, b] = [self, other].map(|it| match it.reported {
+            Some(lag) => it.truth_since_read.unwrap_or((lag, lag)),
+            None => (it.truth, it.truth),
+        });
+        let reported = self.reported.into_iter().chain(other.reported);
+        LagSample {
+            partition: None,
+            reported: reported.reduce(i64::saturating_add),
+            truth: self.truth + other.truth,
+            truth_since_read: Some((a.0.saturating_add(b.0), a.1.saturating_add(b.1))),
+            processed: self.processed + other.processed,
+            end_age_ms: self.end_age_ms.max(other.end_age_ms),
+            progress_age_ms: self.progress_age_ms.max(other.progress_age_ms),
+            rises: self.rises.plus(other.rises),
+            parts: LagParts::Sum,
+            ..self
+        }
+    }
+
+    /// Compares the reported lag with the true lag, now and when the rule read its inputs.
+    pub fn accuracy(&self) -> Accuracy {
+        // A report about a topic that was recreated since is only old.
+        let (low, high) = self.truth_since_read.unwrap_or((i64::MIN, i64::MAX));
+        match self.reported {
+            None => Accuracy::Unknown,
+            Some(lag) if lag == self.truth => Accuracy::Exact,
+            Some(lag) if lag < low => Accuracy::Wrong(low - lag),
+            Some(lag) if lag > high => Accuracy::Wrong(lag - high),
+            Some(_) => Accuracy::Stale,
+        }
+    }
+}
+
+/// How a reported lag compares with the true lag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Accuracy {
+    /// It equals the true lag.
+    Exact,
+    /// It differs, but only because its inputs are old.
+    Stale,
+    /// It differs by this many records more than the age of its inputs explains.
+    Wrong(i64),
+    /// The rule has no value.
+    Unknown,
+}
+
+impl Accuracy {
+    /// Returns its name in reports, in lower case.
+    pub fn name(self) -> &'static str {
+        match self {
+            Accuracy::Exact => "exact",
+            Accuracy::Stale => "stale",
+            Accuracy::Wrong(_) => "wrong",
+            Accuracy::Unknown => "unknown",
+        }
+    }
+}
+
+/// The inputs of a lag calculation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LagParts<'a> {
+    /// Several partitions have no common offsets.
+    Sum,
+    /// One lag rule of a mirror.
+    Mirror {
+        /// The end offset that the rule uses. For `last-polled` it is the last polled offset.
+        leo: Option<Offset>,
+        /// The last replicated offset.
+        lro: Option<Offset>,
+        /// The number of unreplicated records below that end offset. `None` if the offset was read
+        /// before the topic was recreated.
+        truth_at_read: Option<i64>,
+        /// The number and the state of the partition's task.
+        task: (u32, TaskState),
+    },
+    /// A share group.
+    Share {
+        /// The share partition on its leader.
+        leader: &'a SharePartition,
+        /// The state that the share coordinator has persisted.
+        persisted: StateSummary,
+        /// The partition's high watermark.
+        high_watermark: Offset,
+        /// The committed records that the partition has lost. New records reuse their offsets.
+        truncated: Offset,
+        /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
+        described: Option<ShareOffset>,
+        /// The start offset at the group's first fetch. Earlier records are not meant for it.
+        first_offset: Offset,
+    },
+}
+
+/// The state of a mirror's Connect task.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TaskState {
+    /// It polls, waits for its producer, or is stopping in an orderly way.
+    #[default]
+    Running,
+    /// A fault has stopped the task.
+    Stopped,
+    /// The target refused a record. Connect does not restart a failed task.
+    Failed(ProduceError),
+}
+
+/// Ignores every event.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NoObserver;
+
+impl Observer for NoObserver {
+    fn event(&mut self, _: SimTime, _: &Event<'_>) {}
+}
+
+/// The input that a leader handled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepKind {
+    /// It appended records.
+    Appended {
+        /// The number of records in the batch.
+        records: Offset,
+    },
+    /// The leader `broker` read a partition for a fetch. `leo` and `hw` are its own, before the fetch.
+    #[serde(rename = "fetch-read")]
+    Fetched {
+        /// The index of the partition, counted across all topics.
+        partition: usize,
+        /// The leader's `broker.id`.
+        broker: i32,
+        /// The follower's `broker.id`.
+        follower: i32,
+        /// The follower's index in the assignment.
+        #[serde(skip)]
+        slot: ReplicaSlot,
+        /// The fetch offset, which is the follower's log end offset.
+        offset: Offset,
+        /// The number of records available when the fetch was first read, before any wait.
+        records: Offset,
+        /// The leader's log end offset.
+        leo: Offset,
+        /// The leader's high watermark.
+        hw: Offset,
+        /// The follower's last caught-up time advanced, or is the present.
+        caught_up: bool,
+        /// The time since the follower was last caught up (with `max-messages`: since its last
+        /// fetch). `None` if it never was under this leader.
+        lag_ms: Option<TimeMs>,
+    },
+    /// It ran the ISR check.
+    Checked,
+}
+
+/// One step of a partition's leader.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(transparent)]
+pub struct Step<'a> {
+    /// The broker's clock, in milliseconds since the Unix epoch.
+    #[serde(skip)]
+    pub clock_ms: TimeMs,
+    /// The input that caused the step.
+    pub kind: StepKind,
+    /// The leader after the step.
+    #[serde(skip)]
+    pub leader: &'a PartitionLeader<REPLICAS_MAX>,
+}
+
+/// One partition at a sampling time.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Sample<'a> {
+    /// The index of the partition, counted across all topics.
+    pub partition: usize,
+    /// The leader's `broker.id`; −1 if the partition has no leader.
+    pub leader: i32,
+    /// Whether that broker acts as the leader. If not, the offsets are those of the last one that did.
+    #[serde(skip)]
+    pub is_led: bool,
+    /// The leader's log end offset.
+    pub leo: Offset,
+    /// The leader's high watermark.
+    pub high_watermark: Offset,
+    /// The size of the controller's ISR, including the leader.
+    pub isr_size: usize,
+    /// Each replica in the order of the assignment, the leader included.
+    pub replicas: &'a [ReplicaSample],
+}
+
+/// One replica at a sampling time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct ReplicaSample {
+    /// The `broker.id`.
+    pub broker: i32,
+    /// The log end offset of its own log.
+    pub leo: Offset,
+    /// The high watermark of its own log.
+    pub high_watermark: Offset,
+    /// The first offset and the exclusive end of its records that the latest leader's log lacks.
+    pub diverged: Option<(Offset, Offset)>,
+    /// Its log end offset in the leader's state; −1 if unknown. For the leader it equals `leo`.
+    pub known_leo: Offset,
+    /// The number of records by which its log is behind the leader's.
+    pub lag_messages: Offset,
+    /// Milliseconds since it was last caught up; 0 for the leader. `None` if it never was under
+    /// this leader, or if no broker leads.
+    pub lag_ms: Option<TimeMs>,
+    /// It is in the controller's ISR. The leader's may differ.
+    pub in_isr: bool,
+    /// False while the broker has no replica: before a reassignment has added it, or after one has
+    /// removed it.
+    pub is_assigned: bool,
+    /// A reassignment that has not completed adds it.
+    pub is_adding: bool,
+    /// A reassignment that has not completed removes it.
+    pub is_removing: bool,
+}
+
+/// A batch whose timestamps were checked.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct TimestampCheck<'a> {
+    /// The index of the partition, counted across all topics.
+    pub partition: usize,
+    /// The policy of its topic.
+    #[serde(skip)]
+    pub policy: &'a TimestampPolicy,
+    /// The leader's clock, in milliseconds since the Unix epoch.
+    pub broker_clock: TimeMs,
+    /// The true time at which each record was created, since the Unix epoch.
+    #[serde(skip)]
+    pub created: &'a [TimeMs],
+    /// The batch as sent.
+    #[serde(skip)]
+    pub batch: SentBatch<'a>,
+    /// It is serialised as the error of the response, or as null.
+    #[serde(rename = "error", serialize_with = "error_of")]
+    pub outcome: BatchOutcome<'a>,
+}
+
+/// The result of a timestamp check.
+#[derive(Clone, Copy, Debug)]
+pub enum BatchOutcome<'a> {
+    /// The batch was appended in this form.
+    Appended(&'a StoredBatch),
+    /// The whole batch was rejected.
+    Rejected(&'a TimestampError),
+}
+
+fn error_of<S: serde::Serializer>(
+    outcome: &BatchOutcome<'_>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    match outcome {
+        BatchOutcome::Appended(_) => serializer.serialize_none(),
+        BatchOutcome::Rejected(error) => serializer.serialize_some(&error.produce_error()),
+    }
+}

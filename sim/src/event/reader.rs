@@ -1,0 +1,106 @@
+//! The facts that mirrors and share groups emit. They get nothing in return.
+
+use std::ops::Range;
+
+use super::TaskState;
+use crate::protocol::Offset;
+use crate::protocol::mirror::{LagMeter, LagRule, SourceTask};
+use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
+
+/// One partition of a mirror or share group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReaderPartition {
+    /// The index among the mirrors, or among the share groups.
+    pub reader: usize,
+    /// The index among the reader's partitions.
+    pub index: usize,
+}
+
+/// One value for each of [`LagRule::ALL`].
+pub(crate) type ByRule<T> = [T; LagRule::ALL.len()];
+
+/// The state of one partition of a mirror.
+#[derive(Clone, Copy)]
+pub(crate) struct MirrorView<'a> {
+    pub task: &'a SourceTask,
+    pub meters: &'a ByRule<LagMeter>,
+    pub flushed_offset: Option<Offset>,
+}
+
+/// The state of a mirror's partition, with the number and the state of its task.
+pub(crate) type MirrorSample<'a> = (MirrorView<'a>, (u32, TaskState));
+
+/// A step of a mirror in one partition. Offsets are those of the source.
+pub(crate) enum MirrorEvent {
+    Started,
+    /// The task has dropped its records in flight. It would resume after the flushed offset.
+    Stopped,
+    /// The source is a new topic, which begins at this offset of the simulated log.
+    Recreated(Offset),
+    /// The source has other records from this offset on.
+    Replaced(Offset),
+    /// The consumer has moved past these offsets. Unless it `has_sent` a record, it only chose where to start.
+    Skipped {
+        offsets: Range<Offset>,
+        has_sent: bool,
+    },
+    /// The target has acknowledged a record.
+    Acknowledged {
+        offset: Offset,
+        /// No earlier record is in flight.
+        is_oldest: bool,
+        /// The source now has another record at this offset.
+        is_replaced: bool,
+    },
+    /// The task has run the callbacks of a batch, or is about to flush.
+    MayCommit,
+    /// The rules got the end offset `end`, from a poll or from a request for it.
+    EndOffsetRead {
+        end: Offset,
+        is_poll: bool,
+        /// Whether the rule computed a new lag from it.
+        was_used: ByRule<bool>,
+    },
+}
+
+/// The state of one partition of a share group.
+#[derive(Clone, Copy)]
+pub(crate) struct ShareView<'a> {
+    pub leader: &'a SharePartition,
+    /// The share coordinator's summary.
+    pub persisted: StateSummary,
+    /// The log start offset and the high watermark that the group last saw.
+    pub log_start: Offset,
+    pub high_watermark: Offset,
+    /// The committed records that were truncated from that log.
+    pub truncated: Offset,
+    /// The start offset at the first fetch.
+    pub first_offset: Offset,
+    /// It has no start offset, and the next fetch will choose the end of the log.
+    pub starts_at_end: bool,
+    /// The records that members have accepted or rejected.
+    pub acknowledged: u64,
+}
+
+/// A step of a share group in one partition.
+pub(crate) enum SharePartitionEvent {
+    /// The leader has read the persisted state, or the log start offset has moved.
+    Moved,
+    /// An administrator has set the start offset.
+    Altered(Offset),
+    WriteSent {
+        will_fail: bool,
+    },
+    /// The response to a write has arrived. The leader has not handled it yet.
+    WriteReturned,
+    /// The leader has handled that response.
+    WriteCompleted,
+    /// The group coordinator has read the share coordinator's summary.
+    SummaryRead,
+    /// It has also read the end offset, and responded. `lag` is `None` if it is unknown.
+    Described {
+        summary: StateSummary,
+        response: ShareOffset,
+        lag: Option<i64>,
+    },
+}

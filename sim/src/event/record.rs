@@ -1,0 +1,362 @@
+//! The events about records, and the evidence for the history checker.
+
+use serde::Serialize;
+
+use super::{Cause, Evaluation, Span};
+use crate::properties::Property;
+pub use crate::protocol::node::Removal;
+use crate::protocol::profile::Defect;
+use crate::protocol::{Offset, ProduceError};
+
+/// A step in the life of records. It holds only data that the emitting node has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecordEvent {
+    /// The application passed records to its producer, which had room for them.
+    Sent {
+        /// The producer and the partition that it writes to.
+        stream: Stream,
+        /// How many. They get the next numbers of the stream.
+        records: u32,
+    },
+    /// The application passed records to its producer, and they wait for `buffer.memory`.
+    Blocked {
+        /// The producer and the partition that it writes to.
+        stream: Stream,
+        /// How many. They have no numbers yet.
+        records: u32,
+    },
+    /// The oldest blocked records entered the producer's buffer.
+    Unblocked {
+        /// The producer and the partition that it writes to.
+        stream: Stream,
+        /// How many. They get the next numbers of the stream.
+        records: u32,
+    },
+    /// The oldest blocked records failed after `max.block.ms`.
+    Refused {
+        /// The producer and the partition that it writes to.
+        stream: Stream,
+        /// How many. They never get numbers.
+        records: u32,
+    },
+    /// An attempt to send a batch failed. If `is_uncertain`, no response arrived, and a broker may
+    /// still append it.
+    AttemptFailed {
+        /// The producer's numbers of the records.
+        batch: Batch,
+        /// The request timed out, or its connection closed.
+        is_uncertain: bool,
+        /// `None` if a real client did not report it.
+        error: Option<ProduceError>,
+        /// The time since the batch was created.
+        age_ns: u64,
+    },
+    /// The producer reported success. With acks=0 it does so when it sends the batch.
+    Acknowledged {
+        /// The producer's numbers of the records.
+        batch: Batch,
+        /// The number of earlier attempts that failed.
+        retries: u16,
+    },
+    /// The producer gave up. If `is_uncertain`, the batch is still in flight.
+    Failed {
+        /// The producer's numbers of the records.
+        batch: Batch,
+        /// A broker may have the batch, or may still append it.
+        is_uncertain: bool,
+        /// `None` if a real client did not report it.
+        error: Option<ProduceError>,
+        /// The time since the batch was created.
+        age_ns: u64,
+    },
+    /// A broker dropped a batch with acks=0 without appending it.
+    Discarded {
+        /// The producer's numbers of the records.
+        batch: Batch,
+        /// The broker's reason, if it handled the batch.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        error: Option<ProduceError>,
+    },
+    /// A consumer received records.
+    Read {
+        /// The index of the consumer in the specification.
+        consumer: u32,
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// The term and the offsets of the records.
+        span: Span,
+    },
+    /// A mirror has polled a span of its source. It sends the records as those of `stream` from the
+    /// number `first` on. Without `first`, the offsets hold no records to copy.
+    Forwarded {
+        /// The mirror's producer and its target partition.
+        stream: Stream,
+        /// The number of the first record in `stream`.
+        first: Option<u64>,
+        /// The term and the offsets of the records.
+        span: Span,
+    },
+    /// A mirror continues at another offset, because its source no longer has the previous one.
+    MirrorMoved {
+        /// The mirror's producer and its target partition.
+        stream: Stream,
+        /// The next offset that it reads from the source's log.
+        offset: Offset,
+    },
+
+    /// The partition had these records at time 0. They count as acknowledged with acks=all.
+    Stored {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// The term and the offsets of the records.
+        span: Span,
+    },
+    /// A leader deleted records because of its retention settings. They cannot be lost any more.
+    Expired {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// The term and the offsets of the records.
+        span: Span,
+    },
+    /// A leader appended records.
+    Appended {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The term and the offsets of the records.
+        span: Span,
+        /// The producer's numbers of the records.
+        batch: Batch,
+    },
+    /// A replica appended records that a leader wrote.
+    Replicated {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The term and the offsets of the records.
+        span: Span,
+    },
+    /// A replica set its high watermark to `offset`, which can equal the former value.
+    HighWatermark {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The former value; `None` for the initial state.
+        from: Option<Offset>,
+        /// The new value. It can also be lower.
+        #[serde(rename = "to")]
+        offset: Offset,
+    },
+
+    /// A broker writes its high watermarks to its disk.
+    Checkpointed {
+        /// The `broker.id`.
+        broker: i32,
+    },
+}
+
+/// A detail that the history checker needs to judge a run, or to name the cause of a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Evidence {
+    /// The producer has returned to a former leader, because it forgot the leader epoch.
+    LeaderEpochFell {
+        /// The producer and the partition that it writes to.
+        stream: Stream,
+    },
+    /// The producer gave the sequence numbers of a new epoch to a batch that may already be stored.
+    Renumbered {
+        /// The producer's numbers of the records.
+        batch: Batch,
+    },
+    /// The leader had no state of the producer, and accepted a batch that is not the producer's
+    /// first. Follows its `Appended`.
+    SequenceUnchecked {
+        /// The producer's numbers of the records.
+        batch: Batch,
+    },
+    /// A crash raises the high watermark of a replica to `offset`, because it has fallen since the
+    /// last checkpoint. Precedes its `HighWatermark`.
+    StaleCheckpoint {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The high watermark in the checkpoint.
+        offset: Offset,
+    },
+    /// A follower finished truncating, and will fetch from broker `leader`. `rule` is the defect of
+    /// the truncation rule that it used.
+    Reconciled {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The leader's `broker.id`.
+        leader: i32,
+        /// It is blamed if the logs still differ.
+        rule: Defect,
+    },
+    /// A leader served a fetch from outside the ISR. If `is_behind`, the fetch offset is too low to
+    /// join.
+    FetchedOutsideIsr {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// The offset is below the high watermark or the start of the leader's epoch.
+        is_behind: bool,
+    },
+    /// At the end of the run, a follower's throttle keeps it from fetching.
+    Throttled {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+    },
+    /// The run ends. `last` is the last span of the replica's log; `None` if the log is empty.
+    FinalLog {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The checker's own copy of the log must end with it.
+        last: Option<Span>,
+    },
+    /// A reassignment completed, and reduced the replicas in the ISR and the ELR to fewer than
+    /// `min.insync.replicas`. Precedes the election in the same change.
+    ReassignedBelowMinIsr {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+    },
+    /// While one `exists`, the controller must elect a replica that has all committed records, so the partition
+    /// must survive lost disks. Precedes the election in the same change.
+    IntactReplica {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// An eligible replica has not stopped uncleanly since it was last in sync.
+        exists: bool,
+    },
+    /// The health of a partition differs from the last one reported.
+    StatusChanged {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// It applies from now on.
+        status: Status,
+    },
+    /// A leader assumes that a replica has records that it may lack: those in `span`, and older
+    /// ones at the same offsets.
+    AssumedReplicated {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The term and the offsets of the records.
+        span: Span,
+        /// It is blamed if the replica later leads without the records.
+        cause: Cause,
+    },
+    /// A defect keeps a partition from making progress.
+    Stalled {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// It is blamed if the partition does not recover.
+        cause: Cause,
+    },
+    /// A node or the monitor has checked a property. Only violations are reported more than once.
+    Evaluated {
+        /// The index of the partition, counted across all topics.
+        partition: u32,
+        /// A guarantee or a self-check.
+        property: Property,
+        /// The result of this check.
+        evaluation: Evaluation,
+    },
+    /// A fault stopped a broker, or began its shutdown.
+    StoppedByFault {
+        /// The `broker.id`.
+        broker: i32,
+    },
+    /// A broker loaded its logs after a restart.
+    LogsLoaded {
+        /// The `broker.id`.
+        broker: i32,
+    },
+    /// A broker that became the leader while it was starting now accepts connections.
+    LeaderServes {
+        /// The partition, and the broker that has this log.
+        replica: Replica,
+        /// The leader epoch in which it leads.
+        epoch: i32,
+    },
+    /// Follows the immediate effects of a fault.
+    FaultApplied {
+        /// The index of the fault in the scenario.
+        fault: usize,
+        /// False if it changed nothing at its start, as with a pause of a stopped broker.
+        has_effect: bool,
+    },
+    /// The cluster need not recover until the matching `DisturbanceEnded`, as during a fault.
+    DisturbanceBegan,
+    /// It also suspends a fault whose operator waits for the cluster.
+    DisturbanceEnded,
+}
+
+/// The records of one producer for one partition. They are numbered from 0, in the order in which
+/// they enter the producer's buffer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Stream {
+    /// The index of the producer in the specification.
+    pub producer: u32,
+    /// The index of the partition, counted across all topics.
+    pub partition: u32,
+}
+
+/// Consecutive records of a stream. All attempts to send a batch have the same value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Batch {
+    /// The producer and the partition that it writes to.
+    pub stream: Stream,
+    /// The number of the first record in its stream.
+    #[serde(rename = "first_record")]
+    pub first: u64,
+    /// The number of records, from `first` on.
+    pub records: u32,
+}
+
+impl Batch {
+    /// Returns the numbers of its records in their stream.
+    pub(crate) fn numbers(self) -> std::ops::Range<u64> {
+        self.first..self.first + u64::from(self.records)
+    }
+}
+
+/// The replica of a partition on one broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Replica {
+    /// The index of the partition, counted across all topics.
+    pub partition: u32,
+    /// The `broker.id`.
+    pub broker: i32,
+}
+
+/// The health of a partition, as the controller and an operator see it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Status {
+    /// The number of replicas, without those that a reassignment is adding.
+    pub replication_factor: u8,
+    /// The replication factor minus the size of the ISR, at least 0.
+    pub missing_replicas: u8,
+    /// It counts as under-replicated during a reassignment (before KIP-352). That is no failure.
+    pub lacks_added_replica: bool,
+    /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy,
+    /// because the setting can be too high.
+    pub is_under_min_isr: bool,
+    /// The ISR has exactly `min.insync.replicas` members.
+    pub is_at_min_isr: bool,
+    /// It has no leader (`OfflinePartitionsCount`).
+    pub is_offline: bool,
+    /// It is offline, or its leader is stopped, paused or not leading yet.
+    pub is_leaderless: bool,
+    /// During a reassignment, the number of old and new replicas outside the ISR.
+    pub reassignment_backlog: Option<u8>,
+    /// The reassignment lists a replica as both added and removed.
+    pub removes_added_replica: bool,
+}
+
+impl Status {
+    pub(crate) fn is_failing(self) -> bool {
+        self.missing_replicas > 0 || self.is_leaderless || self.is_offline
+    }
+
+    /// Whether a replica is missing from the ISR, or is being added to it.
+    pub(crate) fn is_out_of_sync(self) -> bool {
+        self.missing_replicas > 0 || self.reassignment_backlog.is_some_and(|count| count > 0)
+    }
+}

@@ -1,0 +1,207 @@
+//! The machine of a broker: request handlers, pauses, and the clock of the ISR check.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::network::Network;
+use super::scheduled::Scheduled;
+use crate::engine::sampler::Sampler;
+use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
+use crate::protocol::node::{ConnectionId, Delay, Message};
+use crate::spec::{BrokerSpec, ReplicationSettings, TimerPhases};
+
+/// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
+const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
+    min: SimDuration::from_secs(1),
+    max: SimDuration::from_secs(2),
+};
+
+/// The request handlers are saturated while a request waits for one for longer than this.
+const QUEUE_TIME_MAX: SimDuration = SimDuration::from_secs(1);
+
+#[derive(Clone, Debug)]
+pub(crate) struct Machine {
+    /// The indices of the faults that pause the current process.
+    pauses: Vec<u32>,
+    /// Events that became due during a pause, in the order in which they will be handled.
+    pub deferred: VecDeque<Scheduled>,
+    /// `Some` while it has no power: the latest reset of each link, which it sends when it is back.
+    pub resets: Option<BTreeMap<ConnectionId, Message>>,
+    /// The links that it does not serve yet after a pause, with their waiting events.
+    pub asleep: BTreeMap<ConnectionId, VecDeque<Scheduled>>,
+    service_time: Sampler,
+    /// The time that slow-disk faults add to each request.
+    pub disk_delay: SimDuration,
+    /// By request handler: the time at which it becomes free.
+    handlers: Vec<SimTime>,
+    /// When the handlers were last saturated, or until when they will be.
+    pub saturated_until: Option<SimTime>,
+    /// One sampler for each [`Delay`], indexed by its discriminant.
+    delays: [Sampler; 7],
+    /// The random stream that decides the broker's races.
+    pub races: Stream,
+    /// The time between ISR checks.
+    check_period: SimDuration,
+    /// When the next ISR check is due.
+    pub next_check: SimTime,
+}
+
+impl Machine {
+    pub(crate) fn new(
+        spec: &BrokerSpec,
+        settings: &ReplicationSettings,
+        check_period: SimDuration,
+        phases: TimerPhases,
+        streams: &Streams,
+    ) -> Self {
+        let actor = format!("broker {}", spec.id);
+        let sampler = |time, purpose| Sampler::new(time, streams, &actor, purpose);
+        let metadata = Distribution::around(settings.metadata_time / 2, 100);
+        let backoff = Distribution::around(
+            settings.replica_fetch_backoff,
+            settings.fetch_jitter_percent,
+        );
+        Machine {
+            pauses: Vec::new(),
+            deferred: VecDeque::new(),
+            resets: None,
+            asleep: BTreeMap::new(),
+            service_time: sampler(spec.service_time, "service time"),
+            disk_delay: SimDuration::ZERO,
+            handlers: vec![SimTime::ZERO; spec.io_threads as usize],
+            saturated_until: None,
+            delays: [
+                sampler(spec.startup_time, "startup time"),
+                sampler(spec.recovery_time, "recovery time"),
+                sampler(ZOOKEEPER_RECONNECT, "time to reconnect"),
+                sampler(metadata, "metadata time"),
+                sampler(spec.handover(settings), "handover time"),
+                sampler(spec.shutdown_time, "shutdown time"),
+                sampler(backoff, "backoff"),
+            ],
+            races: streams.stream(&actor, "races"),
+            check_period,
+            next_check: spec
+                .isr_check_first
+                .unwrap_or_else(|| phases.first(streams, &actor, "ISR check", check_period)),
+        }
+    }
+
+    pub(crate) fn draw(&mut self, delay: Delay) -> SimDuration {
+        self.delays[delay as usize].sample()
+    }
+
+    /// If an ISR check is due, advances the timer and returns the time of the next check.
+    pub(crate) fn advance_check(&mut self, now: SimTime) -> Option<SimTime> {
+        (self.next_check <= now).then(|| {
+            self.next_check += self.check_period;
+            self.next_check
+        })
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        !self.pauses.is_empty()
+    }
+
+    /// Starts a pause by the fault with this index. Returns true unless it was already paused.
+    pub(crate) fn pause(&mut self, fault: u32) -> bool {
+        self.stop_waking();
+        self.pauses.push(fault);
+        self.pauses.len() == 1
+    }
+
+    /// Ends a pause. Returns whether that was the last one of the current process.
+    pub(crate) fn resume(&mut self, fault: u32) -> bool {
+        let was_last = self.pauses == [fault];
+        self.pauses.retain(|&other| other != fault);
+        was_last
+    }
+
+    /// Stops the process: clears its pauses and frees its handlers. Returns the deferred events.
+    pub(crate) fn stop(&mut self) -> VecDeque<Scheduled> {
+        self.stop_waking();
+        self.pauses.clear();
+        self.handlers.fill(SimTime::ZERO);
+        self.saturated_until = None;
+        std::mem::take(&mut self.deferred)
+    }
+
+    fn stop_waking(&mut self) {
+        let asleep = std::mem::take(&mut self.asleep);
+        self.deferred.extend(asleep.into_values().flatten());
+    }
+
+    /// Returns the queue in which an event must wait; `None` if the process can handle it now.
+    #[inline(always)]
+    pub(crate) fn queue_for(
+        &mut self,
+        event: Scheduled,
+        network: &Network,
+    ) -> Option<&mut VecDeque<Scheduled>> {
+        if self.is_paused() {
+            Some(&mut self.deferred)
+        } else if self.asleep.is_empty() {
+            None
+        } else {
+            self.asleep.get_mut(&event.link(network)?)
+        }
+    }
+
+    /// Assigns a request to the handler that is free first. Returns the time at which the request
+    /// completes, or `None` if requests take no time.
+    #[inline]
+    pub(crate) fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
+        if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO))
+            && self.disk_delay.is_zero()
+        {
+            return None;
+        }
+        let handler = self.handlers.iter_mut().min()?;
+        if *handler > now + QUEUE_TIME_MAX {
+            self.saturated_until = Some(*handler);
+        }
+        *handler = now.max(*handler) + self.service_time.sample() + self.disk_delay;
+        Some(*handler)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn machine(service_ms: u64) -> Machine {
+        let service_time = Distribution::Constant(SimDuration::from_millis(service_ms));
+        let spec = BrokerSpec {
+            service_time,
+            io_threads: 2,
+            ..BrokerSpec::new(1)
+        };
+        let profile: crate::protocol::Profile = "kafka-4.4".parse().unwrap();
+        Machine::new(
+            &spec,
+            &profile.defaults,
+            SimDuration::from_secs(10),
+            TimerPhases::Fixed,
+            &Streams::new(1),
+        )
+    }
+
+    #[test]
+    fn requests_wait_for_a_free_handler() {
+        let mut busy = machine(10);
+        let done = [0, 1, 2, 3, 4].map(|at| {
+            busy.occupy_handler(SimTime::from_millis(at))
+                .unwrap()
+                .as_millis()
+        });
+        assert_eq!(done, [10, 11, 20, 21, 30]);
+        assert_eq!(machine(0).occupy_handler(SimTime::ZERO), None);
+    }
+
+    #[test]
+    fn pauses_nest() {
+        let mut machine = machine(0);
+        assert!(machine.pause(0) && !machine.pause(1));
+        assert!(!machine.resume(0) && machine.is_paused());
+        assert!(machine.resume(1) && !machine.is_paused() && !machine.resume(1));
+    }
+}

@@ -1,0 +1,313 @@
+//! One direction of a connection: latency, bandwidth, window, ordering and the effects of faults.
+
+use std::ops::Range;
+
+use crate::engine::sampler::Sampler;
+use crate::engine::{SimDuration, SimTime, Stream};
+use crate::event::{Meter, Resource, ResourceUsage};
+use crate::spec::Node;
+
+/// The shortest time after which TCP sends a lost message again.
+const RETRANSMISSION: SimDuration = SimDuration::from_millis(200);
+
+/// One direction of a link. It delivers messages in the order in which they were sent.
+#[derive(Clone, Debug)]
+pub(super) struct Direction {
+    latency: Sampler,
+    /// Bytes per second; `None` for no limit.
+    bandwidth: Option<u64>,
+    /// `None` if this direction carries no records.
+    pub window: Option<Window>,
+    /// When the sender finishes transmitting the latest message.
+    wire_free: SimTime,
+    /// When the latest message arrives.
+    last_arrival: SimTime,
+    /// The latency that faults add.
+    pub delay: SimDuration,
+    /// A fault holds messages: none arrives before this time.
+    pub stalled_until: SimTime,
+    pub losses: Vec<Loss>,
+}
+
+/// TCP sends at most one window per round trip. The window follows the smaller of the sender's send buffer
+/// and the receiver's receive buffer.
+#[derive(Clone, Debug)]
+pub(super) struct Window {
+    bytes: u64,
+    /// The Kafka settings of the two buffers, the smaller first.
+    settings: [&'static str; 2],
+    /// The mean round trip without faults.
+    pub round_trip: SimDuration,
+    /// When each `link-delay` ends, and what it adds to the round trip. Sorted.
+    delays: Vec<(SimTime, SimDuration)>,
+    /// When everything that was sent is acknowledged.
+    empty_at: SimTime,
+    /// `None` until the window has delayed a message.
+    meter: Option<Box<Meter>>,
+}
+
+impl Window {
+    /// Each buffer is its size in bytes, and the name of its setting.
+    pub(crate) fn new(mut buffers: [(u64, &'static str); 2], round_trip: SimDuration) -> Self {
+        buffers.sort_unstable();
+        let (bytes, _) = buffers[0];
+        Window {
+            // Linux doubles the setting, and uses a part for bookkeeping (socket(7)). We measured this factor.
+            bytes: bytes + bytes / 4,
+            settings: buffers.map(|(_, setting)| setting),
+            delays: Vec::new(),
+            round_trip,
+            empty_at: SimTime::ZERO,
+            meter: None,
+        }
+    }
+
+    /// Returns when the last of `bytes` fits into the window.
+    #[inline(always)]
+    fn admit(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        if !self.delays.is_empty() {
+            return self.admit_during_delay(now, bytes);
+        }
+        let (round_trip, from) = (self.round_trip, self.empty_at.max(now));
+        let nanos = round_trip.as_nanos() as f64 * bytes as f64 / self.bytes as f64;
+        self.empty_at = from + SimDuration::from_nanos(nanos as u64);
+        let fits = self.empty_at <= now + round_trip;
+        if !fits || self.meter.is_some() {
+            self.record(from, bytes);
+        }
+        if fits {
+            now
+        } else {
+            self.empty_at - round_trip
+        }
+    }
+
+    /// Like [`Self::admit`], but the rate rises whenever a delay ends, even within a message.
+    #[cold]
+    fn admit_during_delay(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        self.delays.retain(|&(end, _)| end > now);
+        let from = self.empty_at.max(now);
+        let unacknowledged: f64 = self
+            .periods(now)
+            .take_while(|(time, _)| time.start < from)
+            .map(|(time, round_trip_ns)| {
+                (time.end.min(from) - time.start).as_nanos() as f64 / round_trip_ns
+            })
+            .sum();
+        let windows = unacknowledged + bytes as f64 / self.bytes as f64;
+        self.empty_at = self.after_round_trips(now, windows);
+        if windows > 1.0 || self.meter.is_some() {
+            self.record(from, bytes);
+        }
+        self.after_round_trips(now, (windows - 1.0).max(0.0))
+    }
+
+    /// Divides the time from `now` into periods, each with its round trip in nanoseconds.
+    fn periods(&self, now: SimTime) -> impl Iterator<Item = (Range<SimTime>, f64)> {
+        let ends = self.delays.iter().map(|&(end, _)| end);
+        let starts = [now].into_iter().chain(ends.clone());
+        starts.zip(ends.chain([SimTime::MAX])).map(|(start, end)| {
+            let active = self.delays.iter().filter(|&&(until, _)| until > start);
+            let round_trip = active.fold(self.round_trip, |sum, &(_, extra)| sum + extra);
+            (start..end, round_trip.as_nanos().max(1) as f64)
+        })
+    }
+
+    fn after_round_trips(&self, now: SimTime, mut count: f64) -> SimTime {
+        for (time, round_trip_ns) in self.periods(now) {
+            let available = (time.end - time.start).as_nanos() as f64 / round_trip_ns;
+            if count <= available {
+                return time.start + SimDuration::from_nanos((count * round_trip_ns) as u64);
+            }
+            count -= available;
+        }
+        SimTime::MAX
+    }
+
+    #[cold]
+    fn record(&mut self, from: SimTime, bytes: u64) {
+        let meter = self.meter.get_or_insert_default();
+        meter.add(from, self.empty_at, 1.0);
+        meter.bytes += bytes as f64;
+    }
+}
+
+/// A fault loses one message in `one_in`. Lost messages are sent again.
+#[derive(Clone, Debug)]
+pub(super) struct Loss {
+    /// The name of the fault.
+    pub fault: String,
+    pub one_in: u32,
+    /// The random numbers that decide which messages are lost.
+    pub stream: Stream,
+}
+
+impl Direction {
+    pub(crate) fn new(latency: Sampler, bandwidth: Option<u64>) -> Self {
+        Direction {
+            latency,
+            bandwidth,
+            window: None,
+            wire_free: SimTime::ZERO,
+            last_arrival: SimTime::ZERO,
+            delay: SimDuration::ZERO,
+            stalled_until: SimTime::ZERO,
+            losses: Vec::new(),
+        }
+    }
+
+    /// Transmits a message of `bytes` at `now`, and returns its arrival time.
+    #[inline(always)]
+    pub(crate) fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        let sent = self.transmit(now, bytes);
+        self.propagate(sent)
+    }
+
+    /// Returns when the last byte of a message leaves, by the limits of this connection alone.
+    #[inline(always)]
+    pub(crate) fn transmit(&mut self, now: SimTime, bytes: u64) -> SimTime {
+        let mut sent = now;
+        if let Some(bandwidth) = self.bandwidth {
+            let nanos =
+                (u128::from(bytes) * 1_000_000_000 / u128::from(bandwidth)).min(u64::MAX.into());
+            self.wire_free = self.wire_free.max(now) + SimDuration::from_nanos(nanos as u64);
+            sent = self.wire_free;
+        }
+        match &mut self.window {
+            Some(window) => sent.max(window.admit(now, bytes)),
+            None => sent,
+        }
+    }
+
+    /// Returns the arrival time of a message whose last byte leaves at `sent`.
+    #[inline(always)]
+    pub(crate) fn propagate(&mut self, mut sent: SimTime) -> SimTime {
+        for Loss { one_in, stream, .. } in &mut self.losses {
+            while stream.below(u64::from(*one_in)) == 0 {
+                sent += RETRANSMISSION;
+            }
+        }
+        let arrival = sent + self.latency.sample() + self.delay;
+        self.last_arrival = arrival.max(self.last_arrival).max(self.stalled_until);
+        self.last_arrival
+    }
+
+    /// Starts a `link-delay`, which adds `extra` to both directions until `end`.
+    pub(crate) fn add_delay(&mut self, extra: SimDuration, end: SimTime) {
+        self.delay += extra;
+        if let Some(window) = &mut self.window {
+            let index = window.delays.partition_point(|&(other, _)| other <= end);
+            window.delays.insert(index, (end, extra * 2));
+        }
+    }
+
+    /// A new connection does not wait for the messages of a closed one.
+    pub(crate) fn reconnect(&mut self) {
+        self.wire_free = SimTime::ZERO;
+        self.last_arrival = SimTime::ZERO;
+        if let Some(window) = &mut self.window {
+            window.empty_at = SimTime::ZERO;
+        }
+    }
+
+    pub(crate) fn window_bytes(&self) -> u64 {
+        self.window.as_ref().map_or(0, |window| window.bytes)
+    }
+
+    /// Returns the use of the window in a run that ends at `end`; `None` if it never delayed a message.
+    pub(crate) fn usage(&self, from: &Node, to: &Node, end: SimTime) -> Option<ResourceUsage> {
+        let window = self.window.as_ref()?;
+        let (meter, settings) = (window.meter.clone()?, window.settings);
+        let (from, to) = (from.clone(), to.clone());
+        Some(meter.usage(Resource::SocketBuffer { from, to, settings }, end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::{Distribution, Streams};
+
+    fn direction(latency: Distribution, bandwidth: Option<u64>) -> Direction {
+        Direction::new(
+            Sampler::new(latency, &Streams::new(1), "link", "latency"),
+            bandwidth,
+        )
+    }
+
+    #[test]
+    fn messages_arrive_in_order() {
+        let jitter = Distribution::Uniform {
+            min: SimDuration::ZERO,
+            max: SimDuration::from_millis(50),
+        };
+        let mut link = direction(jitter, None);
+        let mut last = SimTime::ZERO;
+        for ms in 0..1000 {
+            let now = SimTime::from_millis(ms);
+            let arrival = link.arrival(now, 1);
+            assert!(arrival >= last && arrival >= now);
+            last = arrival;
+        }
+    }
+
+    #[test]
+    fn messages_share_the_bandwidth() {
+        let mut link = direction(
+            Distribution::Constant(SimDuration::from_millis(5)),
+            Some(1_000_000),
+        );
+        assert_eq!(
+            link.arrival(SimTime::ZERO, 10_000),
+            SimTime::from_millis(15)
+        );
+        assert_eq!(
+            link.arrival(SimTime::ZERO, 10_000),
+            SimTime::from_millis(25)
+        );
+        assert_eq!(
+            link.arrival(SimTime::from_millis(100), 1_000),
+            SimTime::from_millis(106)
+        );
+        link.reconnect();
+        assert_eq!(
+            link.arrival(SimTime::from_millis(100), 0),
+            SimTime::from_millis(105)
+        );
+    }
+
+    #[test]
+    fn lost_messages_are_sent_again() {
+        let mut link = direction(Distribution::Constant(SimDuration::from_millis(5)), None);
+        link.losses.push(Loss {
+            fault: "f".into(),
+            one_in: 4,
+            stream: Streams::new(1).stream("fault", "lost"),
+        });
+        let late = (0..1_000u64).filter(|second| {
+            let now = SimTime::from_secs(*second);
+            link.arrival(now, 1) > now + SimDuration::from_millis(5)
+        });
+        let late = late.count();
+        assert!((200..300).contains(&late), "{late} of 1000");
+    }
+
+    #[test]
+    fn faults_hold_messages_and_delay_them() {
+        let mut link = direction(Distribution::Constant(SimDuration::from_millis(5)), None);
+        link.stalled_until = SimTime::from_secs(1);
+        assert_eq!(
+            link.arrival(SimTime::from_millis(10), 1),
+            SimTime::from_secs(1)
+        );
+        assert_eq!(
+            link.arrival(SimTime::from_millis(998), 1),
+            SimTime::from_millis(1003)
+        );
+        link.delay = SimDuration::from_millis(7);
+        assert_eq!(
+            link.arrival(SimTime::from_secs(2), 1),
+            SimTime::from_millis(2012)
+        );
+    }
+}

@@ -1,0 +1,645 @@
+//! The links between nodes, the messages in flight, and the faults of the network.
+//!
+//! A link joins one client and one server. It lasts for the rest of the run, and its index is a
+//! `ConnectionId`. Successive connections on the same link have different `Generation`s.
+
+mod direction;
+mod flows;
+mod hold;
+mod transfer;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem::ManuallyDrop;
+
+use direction::{Direction, Loss, Window};
+use hold::Hold;
+pub(crate) use hold::HoldOutcome;
+use transfer::{Host, Route, Transfers};
+
+use crate::engine::sampler::Sampler;
+use crate::engine::{Distribution, SimDuration, SimTime, Streams};
+use crate::event::SentMessage;
+use crate::protocol::controller::BrokerId;
+use crate::protocol::node::{Body, ConnectionId, Generation, Message};
+use crate::spec::{
+    BrokerSpec, ClientHost, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec, LinksSpec, Node,
+    RackLink, ReplicationSettings, ShareGroupSpec,
+};
+
+const REQUESTS: usize = 0;
+const RESPONSES: usize = 1;
+
+/// The node at the other end of a broker's link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Peer {
+    /// A follower's broker, and the index of the fetcher among those of the cluster.
+    Fetcher(BrokerId, u32),
+    Producer(u32),
+    Consumer(u32),
+    /// The index of a share group, and a member of it, counted from 1.
+    Member(u16, u16),
+    /// On this link the broker is the client.
+    Controller,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    pub peer: Peer,
+    pub broker: BrokerId,
+    /// Indexed by [`REQUESTS`] and [`RESPONSES`].
+    directions: [Direction; 2],
+    /// By direction; `None` if it uses no shared resource.
+    routes: [Option<Box<Route>>; 2],
+    /// For a fetcher: its current connection, and whether that was reset. Other clients track their
+    /// own.
+    generation: Generation,
+    is_reset: bool,
+    /// The remaining arrival times of fetches, if the scenario fixes them.
+    script: Option<VecDeque<SimTime>>,
+    /// Client and server, as faults name them.
+    pub ends: Box<[Node; 2]>,
+    /// The name of the client in random streams.
+    actor: Box<str>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Envelope {
+    pub connection: ConnectionId,
+    pub is_request: bool,
+    pub message: Message,
+}
+
+impl Envelope {
+    #[inline(always)]
+    fn direction(&self) -> usize {
+        if self.is_request { REQUESTS } else { RESPONSES }
+    }
+}
+
+/// The content of an unused [`MessageId`]. No link has its `connection`.
+const UNUSED: Envelope = Envelope {
+    connection: ConnectionId(u32::MAX),
+    is_request: false,
+    message: Message {
+        generation: Generation(0),
+        body: Body::Lost,
+    },
+};
+
+/// Identifies a message in flight. Numbers are reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MessageId(pub u32);
+
+/// The end of a link that sends requests to a broker.
+struct Client {
+    peer: Peer,
+    end: LinkEnd,
+    /// The name of its random streams.
+    actor: String,
+    host: Host,
+    /// The size of its socket buffer for records, and the name of that setting.
+    buffer: (u64, &'static str),
+}
+
+/// One occurrence of a network fault.
+#[derive(Clone, Debug)]
+struct ActiveFault {
+    spec: FaultSpec,
+    end: SimTime,
+    /// It affected a link when it started.
+    had_links: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Network {
+    links: Vec<Link>,
+    /// By follower, leader and fetcher number.
+    fetchers: BTreeMap<(BrokerId, BrokerId, u32), ConnectionId>,
+    /// Indexed by `MessageId`. `free` lists the entries that are [`UNUSED`].
+    in_flight: Vec<Envelope>,
+    free: Vec<MessageId>,
+    faults: Vec<ActiveFault>,
+    /// The name and the end of each occurrence of a fault that affected only links created after its start.
+    late_faults: BTreeSet<(String, SimTime)>,
+    holds: Vec<Hold>,
+    transfers: Transfers,
+    settings: ReplicationSettings,
+    spec: LinksSpec,
+    brokers: Vec<BrokerSpec>,
+    streams: Streams,
+}
+
+impl Network {
+    /// Links each broker to the controller. Then each producer and each consumer gets a link to
+    /// every broker.
+    pub(crate) fn new(spec: &ClusterSpec, streams: Streams) -> Self {
+        let mut network = Network {
+            links: Vec::new(),
+            fetchers: BTreeMap::new(),
+            in_flight: Vec::new(),
+            free: Vec::new(),
+            faults: Vec::new(),
+            late_faults: BTreeSet::new(),
+            holds: Vec::new(),
+            transfers: Transfers::new(spec),
+            settings: spec.replication,
+            spec: spec.links.clone(),
+            brokers: spec.brokers.clone(),
+            streams,
+        };
+        let brokers = (0..)
+            .map(BrokerId)
+            .zip(spec.brokers.iter().map(|broker| broker.id));
+        for (broker, id) in brokers.clone() {
+            let ends = [Node::Broker(id), Node::Controller];
+            let (actor, host) = (format!("broker {id}"), Host::default());
+            let own = network.transfers.brokers[broker].clone();
+            let routes = [(&own, &host), (&host, &own)]
+                .map(|(from, to)| network.transfers.route(from, to, None));
+            network
+                .add(Peer::Controller, broker, ends, spec.controller_link, &actor)
+                .routes = routes;
+        }
+        let producers = (0..).zip(&spec.producers);
+        let producers = producers.map(|(index, it)| {
+            (
+                Peer::Producer(index),
+                &it.name,
+                &it.host,
+                it.settings.send_buffer,
+            )
+        });
+        let consumers = (0..).zip(&spec.consumers);
+        let consumers = consumers.map(|(index, it)| {
+            (
+                Peer::Consumer(index),
+                &it.name,
+                &it.host,
+                it.client.consumer.receive_buffer,
+            )
+        });
+        for (peer, name, host_spec, buffer) in producers.chain(consumers) {
+            let (kind, setting) = match peer {
+                Peer::Producer(index)
+                    if spec.producers[index as usize].settings.rules.is_librdkafka =>
+                {
+                    ("producer", "librdkafka's socket.send.buffer.bytes")
+                }
+                Peer::Producer(_) => ("producer", "send.buffer.bytes"),
+                _ => ("consumer", "receive.buffer.bytes"),
+            };
+            let client = Client {
+                peer,
+                end: LinkEnd::Client(name.clone()),
+                actor: format!("{kind} {name}"),
+                host: network.transfers.add_client(peer, name, host_spec),
+                buffer: (buffer, setting),
+            };
+            for (broker, _) in brokers.clone() {
+                network.add_client_link(&client, broker);
+            }
+        }
+        network
+    }
+
+    /// Links a member of a share group to every broker, and returns the first link.
+    pub(crate) fn add_member(
+        &mut self,
+        peer: Peer,
+        id: u16,
+        group: &ShareGroupSpec,
+    ) -> ConnectionId {
+        let client = Client {
+            peer,
+            end: LinkEnd::Client(group.name.clone()),
+            actor: format!("member {id} of {}", group.name),
+            host: Host::default(),
+            buffer: (group.client.consumer.receive_buffer, "receive.buffer.bytes"),
+        };
+        let first = ConnectionId(self.links.len() as u32);
+        for broker in 0..self.brokers.len() as u16 {
+            self.add_client_link(&client, BrokerId(broker));
+        }
+        first
+    }
+
+    /// Adds the link from a client or a fetcher to a broker. Its settings are the first matching
+    /// override, or else those between their racks, or else the default.
+    fn add_client_link(&mut self, client: &Client, broker: BrokerId) -> &mut Link {
+        let id = self.brokers[broker].id;
+        let server = self.transfers.brokers[broker].clone();
+        let racks = client.host.rack.as_ref().zip(server.rack.as_ref());
+        let between = racks
+            .filter(|(one, other)| one != other)
+            .and_then(|(one, other)| {
+                let joins = |racks: &[String; 2]| racks.contains(one) && racks.contains(other);
+                let matches = |link: &&RackLink| link.racks.as_ref().is_none_or(joins);
+                self.spec.racks.iter().find(matches)
+            });
+        let (node, default) = match &client.end {
+            LinkEnd::Broker(id) => (
+                Node::Broker(*id),
+                between.map_or(self.spec.follower, |it| it.follower),
+            ),
+            LinkEnd::Client(name) => (
+                Node::Client(name.clone()),
+                between.map_or(self.spec.producer, |it| it.producer),
+            ),
+        };
+        let mut spec = self
+            .spec
+            .overrides
+            .iter()
+            .find(|entry| entry.client == client.end && entry.broker.is_none_or(|it| it == id))
+            .map_or(default, |entry| entry.link);
+        if let (Peer::Fetcher(..), Distribution::Constant(latency)) =
+            (client.peer, spec.request_latency)
+        {
+            spec.request_latency =
+                Distribution::around(latency, self.settings.fetch_jitter_percent);
+        }
+        let capacity = between.and_then(|link| link.capacity);
+        let routes = [(&client.host, &server), (&server, &client.host)]
+            .map(|(from, to)| self.transfers.route(from, to, capacity));
+        let (direction, buffer) = match client.peer {
+            Peer::Producer(_) => (
+                REQUESTS,
+                (
+                    self.settings.socket_receive_buffer,
+                    "socket.receive.buffer.bytes",
+                ),
+            ),
+            _ => (
+                RESPONSES,
+                (self.settings.socket_send_buffer, "socket.send.buffer.bytes"),
+            ),
+        };
+        let round_trip = spec.request_latency.mean() + spec.response_latency.mean();
+        let link = self.add(
+            client.peer,
+            broker,
+            [node, Node::Broker(id)],
+            spec,
+            &client.actor,
+        );
+        link.directions[direction].window = Some(Window::new([client.buffer, buffer], round_trip));
+        link.routes = routes;
+        link
+    }
+
+    fn add(
+        &mut self,
+        peer: Peer,
+        broker: BrokerId,
+        ends: [Node; 2],
+        spec: LinkSpec,
+        actor: &str,
+    ) -> &mut Link {
+        let server = &ends[1];
+        let directions = [
+            (spec.request_latency, "request latency to"),
+            (spec.response_latency, "response latency from"),
+        ]
+        .map(|(latency, what)| {
+            Direction::new(
+                Sampler::new(latency, &self.streams, actor, &format!("{what} {server}")),
+                spec.bandwidth,
+            )
+        });
+        let (generation, ends) = (Generation::default(), Box::new(ends));
+        self.links.push_mut(Link {
+            peer,
+            broker,
+            directions,
+            routes: [None, None],
+            generation,
+            is_reset: false,
+            script: None,
+            ends,
+            actor: actor.into(),
+        })
+    }
+
+    /// Returns the link of a client to the first broker. Its links to the other brokers follow.
+    /// `client` counts the producers first, and then the consumers.
+    pub(crate) fn first_link(&self, client: usize) -> ConnectionId {
+        ConnectionId(((1 + client) * self.brokers.len()) as u32)
+    }
+
+    /// Returns the mean round trip to the farthest broker, for the client with this first link.
+    pub(crate) fn round_trip(&self, first: ConnectionId) -> SimDuration {
+        let links = self.links[first.0 as usize..][..self.brokers.len()].iter();
+        let windows = links
+            .flat_map(|it| &it.directions)
+            .flat_map(|it| &it.window);
+        windows.map(|it| it.round_trip).max().unwrap_or_default()
+    }
+
+    pub(crate) fn link(&self, connection: ConnectionId) -> &Link {
+        &self.links[connection]
+    }
+
+    pub(crate) fn links(&self) -> impl Iterator<Item = (ConnectionId, &Link)> {
+        (0..).map(ConnectionId).zip(&self.links)
+    }
+
+    /// Opens a new connection of a fetcher. The first call creates its link.
+    pub(crate) fn connect(
+        &mut self,
+        follower: BrokerId,
+        leader: BrokerId,
+        number: u32,
+    ) -> (ConnectionId, Generation) {
+        let next = ConnectionId(self.links.len() as u32);
+        let index = self.fetchers.len() as u32;
+        let connection = *self
+            .fetchers
+            .entry((follower, leader, number))
+            .or_insert(next);
+        if connection == next {
+            let id = self.brokers[follower].id;
+            let script = self.brokers[follower].fetch_arrivals.clone();
+            let client = Client {
+                peer: Peer::Fetcher(follower, index),
+                end: LinkEnd::Broker(id),
+                actor: format!("broker {id} fetcher {number}"),
+                host: self.transfers.brokers[follower].clone(),
+                buffer: (
+                    self.settings.replica_socket_receive_buffer,
+                    "replica.socket.receive.buffer.bytes",
+                ),
+            };
+            self.add_client_link(&client, leader).script = script.map(VecDeque::from);
+            for fault in &self.faults {
+                let is_counted = |part: &ActiveFault| {
+                    part.had_links && part.end == fault.end && part.spec.name == fault.spec.name
+                };
+                if affects(&fault.spec, &self.links[connection].ends) != [false; 2]
+                    && !self.faults.iter().any(is_counted)
+                {
+                    self.late_faults
+                        .insert((fault.spec.name.clone(), fault.end));
+                }
+                self.links[connection].apply_fault(fault, &self.streams);
+            }
+        }
+        let link = &mut self.links[connection];
+        link.generation.advance();
+        link.is_reset = false;
+        link.directions.iter_mut().for_each(Direction::reconnect);
+        (connection, link.generation)
+    }
+
+    /// Closes a fetcher's connection and drops its messages in flight. Returns its generation if it
+    /// was open.
+    pub(crate) fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
+        let link = &mut self.links[connection];
+        (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
+    }
+
+    /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
+    /// script has ended.
+    pub(crate) fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
+        self.links[connection]
+            .script
+            .as_mut()
+            .map_or(Some(now), |times| {
+                times.drain(..times.partition_point(|&at| at < now));
+                times.front().copied()
+            })
+    }
+
+    /// Transmits a message at `now`, and returns its arrival time. Returns `None` if that depends on
+    /// other messages; pass it to [`Self::enqueue`] then.
+    #[inline]
+    pub(crate) fn arrival(&mut self, id: MessageId, now: SimTime) -> Option<SimTime> {
+        let envelope = &self.in_flight[id.0 as usize];
+        let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
+        let scripted = link
+            .script
+            .as_mut()
+            .filter(|_| matches!(body, Body::Fetch(_)))
+            .and_then(VecDeque::pop_front);
+        scripted.or_else(|| {
+            let index = envelope.direction();
+            let sent = match &link.routes[index] {
+                Some(route) => self.transfers.passes_at(route, body, now)?,
+                None => now,
+            };
+            Some(link.directions[index].arrival(sent, body.bytes()))
+        })
+    }
+
+    /// The number of messages that have not been delivered.
+    pub(crate) fn backlog(&self) -> usize {
+        self.in_flight.len() - self.free.len()
+    }
+
+    /// When a write of a broker would reach ZooKeeper.
+    pub(crate) fn zookeeper_arrival(&mut self, broker: BrokerId, now: SimTime) -> SimTime {
+        self.links[ConnectionId::to_controller(broker)].directions[REQUESTS].arrival(now, 0)
+    }
+
+    /// Keeps a message in flight until [`Self::take`] removes it.
+    #[inline(always)]
+    pub(crate) fn store(&mut self, envelope: Envelope) -> MessageId {
+        // Without destructors to run, the compiler builds the envelope in its place.
+        let envelope = ManuallyDrop::new(envelope);
+        let id = self.free.pop().unwrap_or_else(|| {
+            self.in_flight.push(UNUSED);
+            MessageId(self.in_flight.len() as u32 - 1)
+        });
+        let unused = &mut self.in_flight[id.0 as usize];
+        std::mem::forget(std::mem::replace(
+            unused,
+            ManuallyDrop::into_inner(envelope),
+        ));
+        id
+    }
+
+    /// Panics if the id is unused, so that no message is delivered twice.
+    #[inline(always)]
+    pub(crate) fn peek(&self, id: MessageId) -> &Envelope {
+        let envelope = &self.in_flight[id.0 as usize];
+        assert!(
+            envelope.connection != UNUSED.connection,
+            "a message is delivered once"
+        );
+        envelope
+    }
+
+    /// Describes a message in flight for an observer.
+    pub(crate) fn describe(&self, id: MessageId) -> SentMessage<'_> {
+        self.describe_as(id.0, self.peek(id))
+    }
+
+    /// Describes a message that need not be in flight.
+    pub(crate) fn describe_as<'a>(&'a self, id: u32, envelope: &'a Envelope) -> SentMessage<'a> {
+        let ends = &self.links[envelope.connection].ends;
+        SentMessage {
+            id,
+            from: &ends[usize::from(!envelope.is_request)],
+            to: &ends[usize::from(envelope.is_request)],
+            body: &envelope.message.body,
+        }
+    }
+
+    /// Removes a message, and frees its id. Panics like [`Self::peek`].
+    #[inline(always)]
+    pub(crate) fn take(&mut self, id: MessageId) -> Message {
+        self.peek(id);
+        self.free.push(id);
+        let envelope = &mut self.in_flight[id.0 as usize];
+        envelope.connection = UNUSED.connection;
+        std::mem::replace(&mut envelope.message, UNUSED.message)
+    }
+
+    /// Whether a message belongs to a fetcher's connection that has been closed.
+    pub(crate) fn is_lost(
+        &self,
+        Envelope {
+            connection,
+            message,
+            ..
+        }: &Envelope,
+    ) -> bool {
+        let link = &self.links[*connection];
+        let is_open = message.generation == link.generation
+            && (!link.is_reset || matches!(message.body, Body::Closed));
+        !is_open && matches!(link.peer, Peer::Fetcher(..))
+    }
+
+    pub(crate) fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
+        self.in_flight
+            .iter_mut()
+            .filter(|envelope| !matches!(envelope.message.body, Body::Lost))
+            .map(|envelope| (&self.links[envelope.connection], envelope))
+    }
+
+    /// Applies a fault until `end`. Returns whether it affects any link.
+    pub(crate) fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
+        let links: Vec<_> = self
+            .links
+            .iter_mut()
+            .filter(|link| affects(spec, &link.ends) != [false; 2])
+            .collect();
+        let fault = self.faults.push_mut(ActiveFault {
+            spec: spec.clone(),
+            end,
+            had_links: !links.is_empty(),
+        });
+        for link in links {
+            link.apply_fault(fault, &self.streams);
+        }
+        fault.had_links
+    }
+
+    /// Counts the occurrences of a fault that affected only links created after their start.
+    pub(crate) fn late_occurrences(&self, fault: &str) -> u64 {
+        let names = self.late_faults.iter().map(|(name, _)| name);
+        names.filter(|name| *name == fault).count() as u64
+    }
+
+    pub(crate) fn end_fault(&mut self, spec: &FaultSpec) {
+        let index = self
+            .faults
+            .iter()
+            .position(|fault| fault.spec.name == spec.name)
+            .expect("the fault has started");
+        self.faults.remove(index);
+        for link in self
+            .links
+            .iter_mut()
+            .filter(|link| affects(spec, &link.ends)[REQUESTS])
+        {
+            for direction in &mut link.directions {
+                match spec.kind {
+                    FaultKind::LinkDelay => direction.delay -= spec.extra,
+                    FaultKind::LinkLoss => direction.losses.retain(|loss| loss.fault != spec.name),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Whether a fault of one of the `kinds` affects the link between two nodes.
+    fn is_stalled(&self, ends: &[Node; 2], kinds: &[FaultKind]) -> bool {
+        self.faults.iter().any(|fault| {
+            kinds.contains(&fault.spec.kind) && affects(&fault.spec, ends) != [false; 2]
+        })
+    }
+
+    /// Whether messages pass in both directions between a node and a broker.
+    pub(crate) fn reaches(&self, from: Node, broker: BrokerId) -> bool {
+        let ends = [from, Node::Broker(self.brokers[broker].id)];
+        !self.is_stalled(&ends, &[FaultKind::Partition, FaultKind::LinkStall])
+    }
+
+    pub(crate) fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
+        !self.reaches(Node::Broker(self.brokers[follower].id), leader)
+    }
+
+    /// Whether network partitions separate a broker from all of the first `producers` clients.
+    pub(crate) fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
+        let is_separated = |producer| {
+            let link = &self.links[self.first_link(producer).index() + broker.index()];
+            self.is_stalled(&link.ends, &[FaultKind::Partition])
+        };
+        producers > 0 && (0..producers).all(is_separated)
+    }
+}
+
+impl Link {
+    /// The end of the latest fault that holds back its messages.
+    pub(crate) fn stalled_until(&self) -> SimTime {
+        let [requests, responses] = &self.directions;
+        requests.stalled_until.max(responses.stalled_until)
+    }
+
+    /// Applies a fault to this link. Its random draws do not depend on other links.
+    fn apply_fault(&mut self, fault: &ActiveFault, streams: &Streams) {
+        let affected = affects(&fault.spec, &self.ends);
+        for (direction_index, direction) in self
+            .directions
+            .iter_mut()
+            .enumerate()
+            .filter(|&(direction_index, _)| affected[direction_index])
+        {
+            match fault.spec.kind {
+                FaultKind::LinkDelay => direction.add_delay(fault.spec.extra, fault.end),
+                FaultKind::LinkLoss => {
+                    let (client, server) = (&self.actor, &self.ends[1]);
+                    let purpose =
+                        format!("lost messages {direction_index} of {client} at {server}");
+                    let stream = streams.stream(&fault.spec.name, &purpose);
+                    direction.losses.push(Loss {
+                        fault: fault.spec.name.clone(),
+                        one_in: fault.spec.one_in,
+                        stream,
+                    });
+                }
+                _ => direction.stalled_until = direction.stalled_until.max(fault.end),
+            }
+        }
+    }
+}
+
+/// Returns whether a network fault affects each direction of a link, as `[requests, responses]`.
+fn affects(fault: &FaultSpec, [client, server]: &[Node; 2]) -> [bool; 2] {
+    if fault.kind == FaultKind::Partition {
+        let crosses = |from, to| fault.from.contains(from) && fault.to.contains(to);
+        let (forwards, backwards) = (crosses(client, server), crosses(server, client));
+        return [
+            forwards || (fault.both_ways && backwards),
+            backwards || (fault.both_ways && forwards),
+        ];
+    }
+    let is_client = match (&fault.client, client) {
+        (Some(LinkEnd::Broker(wanted)), Node::Broker(actual)) => wanted == actual,
+        (Some(LinkEnd::Client(wanted)), Node::Client(actual)) => wanted == actual,
+        (wanted, _) => wanted.is_none(),
+    };
+    let is_server =
+        matches!(*server, Node::Broker(id) if fault.broker_id().is_none_or(|wanted| wanted == id));
+    [is_client && is_server; 2]
+}

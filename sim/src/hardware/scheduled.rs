@@ -1,0 +1,105 @@
+//! The events of the scheduler.
+//!
+//! A `u32` in an event is the index of a producer, consumer, fault or mirror.
+
+use super::network::{MessageId, Network, Peer};
+use crate::protocol::client;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::broker::BrokerTimer;
+use crate::protocol::node::{Body, ConnectionId, Timer};
+
+// A tag of its own is quicker to match than one that hides in a field.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[repr(u32)]
+pub(crate) enum Scheduled {
+    Deliver(MessageId),
+    /// A message may have passed the shared resources of its route.
+    #[default]
+    Transfer,
+    Timer(NodeId, Timer),
+    /// An application passes records to this producer.
+    Arrival(u32),
+    ProducerTimer(u32, BrokerId, client::Timer),
+    /// The broker's periodic check for followers that are out of sync.
+    IsrCheck(BrokerId),
+    /// After a pause, the overdue check reaches the broker's replica with this index.
+    LateCheck(BrokerId, u32),
+    /// After a pause, the broker serves this link again.
+    Wake(BrokerId, ConnectionId),
+    FaultStarts(u32),
+    FaultEnds(u32),
+    /// The operator of the fault with this index polls the cluster, or has waited long enough.
+    OperatorStep(u32),
+    /// The `hold` fault with this index begins to wait for its message.
+    AwaitMessage(u32),
+    /// The last flush of the logs before the power-loss fault with this index.
+    Flush(u32),
+    /// The next step in the timer queue of this task of a mirror is due.
+    MirrorStep(u32),
+    /// With the index of its share group.
+    Share(u16, ShareEvent),
+    /// The lags that mirrors and share groups report are compared with their backlogs, for the metrics.
+    CheckLags,
+    /// Observers get those lags, if they want them at other times than those of `CheckLags`.
+    SampleLags,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ShareEvent {
+    /// The application of this member has worked or slept long enough.
+    Member(u16),
+    /// The fetches that wait at a broker for this partition may be complete.
+    RetryFetches(BrokerId, PartitionIndex),
+    /// The next step in the timer queue of this partition is due.
+    Step(PartitionIndex),
+}
+
+/// A node that uses [`Effects`](crate::protocol::node::Effects).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeId {
+    Broker(BrokerId),
+    Consumer(u32),
+    /// See [`Peer::Member`].
+    Member(u16, u16),
+    Controller,
+}
+
+impl Scheduled {
+    /// Returns the link of a message, or of a fetch that is being served.
+    pub(crate) fn link(self, network: &Network) -> Option<ConnectionId> {
+        use BrokerTimer::{FetchExpires, FetchHandled};
+        match self {
+            Scheduled::Deliver(id) => Some(network.peek(id).connection),
+            Scheduled::Timer(
+                _,
+                Timer::Broker(_, FetchExpires(link, _) | FetchHandled(link, _)),
+            ) => Some(link),
+            _ => None,
+        }
+    }
+
+    /// Returns the broker whose process handles this event, if any. `Body::Connect` needs no
+    /// process, because the operating system accepts connections.
+    pub(crate) fn process(self, network: &Network) -> Option<BrokerId> {
+        match self {
+            Scheduled::Timer(NodeId::Broker(broker), _)
+            | Scheduled::IsrCheck(broker)
+            | Scheduled::LateCheck(broker, _)
+            | Scheduled::Share(_, ShareEvent::RetryFetches(broker, _)) => Some(broker),
+            Scheduled::Deliver(id) => {
+                let envelope = network.peek(id);
+                let link = network.link(envelope.connection);
+                match (link.peer, envelope.is_request) {
+                    _ if matches!(envelope.message.body, Body::Connect) => None,
+                    (Peer::Fetcher(follower, _), false) => Some(follower),
+                    // `link.broker` receives the requests of clients and followers, but the
+                    // responses of the controller.
+                    (peer, is_request) => {
+                        (is_request != (peer == Peer::Controller)).then_some(link.broker)
+                    }
+                }
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! The status of each partition, and the obstacles to writes that the brokers' state shows.
+//!
+//! An obstacle only labels an outage in reports. The history checker finds outages from the records.
+
+use super::{Monitor, Reporter, View};
+use crate::engine::SimTime;
+use crate::event::{BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable};
+use crate::protocol::TimeMs;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
+use crate::protocol::profile::Defect;
+use crate::spec::FaultKind;
+
+/// A state that keeps a partition from committing records.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Obstacle {
+    pub reason: Unavailability,
+    /// It has been reported up to this time. `reason` applies from here on.
+    since: SimTime,
+    /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
+    ends: SimTime,
+}
+
+impl Monitor {
+    /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
+    pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
+        self.backlog.readings.clear();
+        if kind == BrokerChangeKind::Stopped {
+            for record in &mut self.partitions {
+                record.slow_leader.take_if(|(slow, _)| *slow == broker);
+            }
+        }
+        if matches!(
+            kind,
+            BrokerChangeKind::Stopped | BrokerChangeKind::Paused | BrokerChangeKind::Resumed
+        ) {
+            self.changed_brokers.push(broker);
+        }
+    }
+
+    /// The controller can announce a shutdown repeatedly, and after the broker has stopped.
+    pub(super) fn time_shutdown(&mut self, broker: BrokerId, kind: BrokerChangeKind, now: SimTime) {
+        self.measure_shutdowns(now);
+        match kind {
+            BrokerChangeKind::ShuttingDown => _ = self.shutdowns.entry(broker).or_insert(Some(now)),
+            BrokerChangeKind::Stopped => _ = self.shutdowns.insert(broker, None),
+            BrokerChangeKind::Registered | BrokerChangeKind::Started => {
+                _ = self.shutdowns.remove(&broker)
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn measure_shutdowns(&mut self, now: SimTime) {
+        if let Some(since) = self.shutdowns.values().flatten().min() {
+            let longest = &mut self.stats.shutdown_max_ns;
+            *longest = (now.as_nanos() - since.as_nanos()).max(*longest);
+        }
+    }
+
+    /// A fault of the network begins or ends.
+    pub(crate) fn on_network_fault(&mut self, kind: FaultKind) {
+        if matches!(kind, FaultKind::Partition | FaultKind::LinkStall) {
+            self.changed_partitions
+                .extend((0..self.partitions.len() as u32).map(PartitionIndex));
+        }
+    }
+
+    /// Marks the leader of these batches as slow if its request handler stays busy for more than
+    /// the outage threshold. `until` is when the handler finishes; `None` if it has finished.
+    pub(super) fn on_handled(
+        &mut self,
+        batches: &[ProduceBatch],
+        broker: BrokerId,
+        until: Option<SimTime>,
+        now: SimTime,
+    ) {
+        let slow = until
+            .filter(|&until| until - now > self.outage_threshold)
+            .map(|until| (broker, until));
+        for batch in batches {
+            let slow_leader = &mut self.partitions[batch.partition].slow_leader;
+            let latest = slow_leader
+                .filter(|&(_, until)| until > now)
+                .into_iter()
+                .chain(slow)
+                .max_by_key(|&(_, until)| until);
+            if std::mem::replace(slow_leader, latest) != latest {
+                self.changed_partitions.push(batch.partition);
+            }
+        }
+    }
+
+    /// The leader that clients can reach, or the reason why there is none.
+    pub(crate) fn reachable_leader(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+    ) -> Result<Host, Unavailability> {
+        let slot = self.partitions[partition]
+            .leader
+            .ok_or(Unavailability::NoLeader)?;
+        let host = view.config.partitions[partition].hosts[slot];
+        if view.machines[host.broker.index()].is_paused() {
+            Err(Unavailability::LeaderPaused)
+        } else if !view.brokers[host.broker.index()].is_serving() {
+            Err(Unavailability::LeaderStopped)
+        } else if view.network.is_cut_off(host.broker, self.producers) {
+            Err(Unavailability::LeaderCutOff)
+        } else if !view.replica_on(host).state().is_leading() {
+            Err(Unavailability::LeaderNotReady)
+        } else {
+            Ok(host)
+        }
+    }
+
+    /// Returns why a partition is unavailable, and the value for `Obstacle::ends`.
+    pub(super) fn find_obstacle(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        now: SimTime,
+    ) -> Option<(Unavailability, SimTime)> {
+        let record = &self.partitions[partition];
+        let is_under_min_isr = |leader: &Replica| {
+            leader
+                .state()
+                .is_under_min_isr(&leader.settings(view.config))
+        };
+        let is_slow = |host: Host| {
+            record
+                .slow_leader
+                .is_some_and(|(broker, until)| broker == host.broker && now < until)
+        };
+        let reason = match self.reachable_leader(view, partition) {
+            Err(reason) => reason,
+            Ok(host) if is_under_min_isr(view.replica_on(host)) => Unavailability::UnderMinIsr,
+            Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
+            Ok(host) => {
+                return self.awaited_follower(view, partition, host, now);
+            }
+        };
+        Some((reason, SimTime::MAX))
+    }
+
+    /// The follower that cannot fetch or keep up, and that holds back the high watermark for longest.
+    fn awaited_follower(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        leader: Host,
+        now: SimTime,
+    ) -> Option<(Unavailability, SimTime)> {
+        let config = &view.config.partitions[partition];
+        let broker = &view.brokers[leader.broker.index()];
+        let clock = clock_ms(now);
+        let state = broker.replica(leader.replica).state();
+        let lag_max = view.config.leader.lag.time_max;
+        let settings = broker.replica(leader.replica).settings(view.config);
+        let awaited_slots = state.awaited(&settings, clock);
+        let awaited = state.follower_slots().filter_map(|slot| {
+            let id = config.hosts[slot].broker;
+            let follower_state = broker.follower(leader.replica, slot, view.config);
+            // A restarted broker can fetch before it serves requests.
+            let cannot_fetch = view.machines[id.index()].is_paused()
+                || !view.brokers[id.index()].is_serving()
+                    && !view.replica(partition, slot).is_following()
+                || view.replica(partition, slot).is_stalled()
+                || view.network.cannot_fetch(id, leader.broker);
+            // The leader also waits for a follower outside the ISR that was caught up recently.
+            let is_copying = awaited_slots.without(state.isr()).contains(slot)
+                && (0..state.high_watermark()).contains(&follower_state.log_end_offset);
+            let resumes = if cannot_fetch || is_copying {
+                SimTime::MAX
+            } else {
+                view.replica(partition, slot)
+                    .backoff_until()
+                    .filter(|&at| now < at)?
+            };
+            let after = |wait: TimeMs| {
+                SimTime::from_millis(now.as_millis() + wait.as_millis().max(0) as u64)
+            };
+            let ends = if state.isr().contains(slot) {
+                SimTime::MAX
+            } else if !awaited_slots.contains(slot) {
+                return None;
+            } else if settings.rules.custom.is_some() {
+                // The next rise of the high watermark ends it.
+                SimTime::MAX
+            } else {
+                after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
+            };
+            Some((
+                Unavailability::WaitsForFollower(self.ids[id]),
+                ends.min(resumes),
+            ))
+        });
+        awaited.max_by_key(|&(reason, ends)| (ends, reason))
+    }
+
+    pub(super) fn update_availability(&mut self, view: &View<'_>, out: &mut Reporter<'_>) {
+        let now = out.now;
+        let hosted = self
+            .changed_brokers
+            .drain(..)
+            .flat_map(|broker| view.brokers[broker.index()].replicas());
+        self.changed_partitions
+            .extend(hosted.map(|replica| replica.partition()));
+        for index in 0..self.changed_partitions.len() {
+            let partition = self.changed_partitions[index];
+            let current = self.find_obstacle(view, partition, now);
+            let obstacle = self.partitions[partition].obstacle;
+            if current != obstacle.map(|obstacle| (obstacle.reason, obstacle.ends)) {
+                self.report_obstacle(partition, out);
+                self.partitions[partition].obstacle = current.map(|(reason, ends)| Obstacle {
+                    reason,
+                    since: now,
+                    ends,
+                });
+            }
+            self.emit_min_isr(view, partition, out);
+            self.emit_status(view, partition, out);
+        }
+        if self.interest.states {
+            self.changed_states.extend(&self.changed_partitions);
+            self.changed_states.dedup();
+        }
+        self.changed_partitions.clear();
+    }
+
+    /// Emits `StatusChanged` if the partition's status differs from the last one emitted.
+    pub(super) fn emit_status(
+        &mut self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        out: &mut Reporter<'_>,
+    ) {
+        let minimum = self.min_insync_replicas(out.config, partition);
+        let record = &mut self.partitions[partition];
+        let missing_replicas = record
+            .replication_factor
+            .saturating_sub(record.isr.len() as u32) as u8;
+        let is_running = |slot: usize| {
+            let host = view.config.partitions[partition].hosts[slot];
+            !view.machines[host.broker.index()].is_paused()
+                && view.brokers[host.broker.index()].is_serving()
+                && view.replica_on(host).state().is_leading()
+        };
+        let (adding, removing) = (record.adding, record.removing);
+        let outside_isr = record.replicas.without(record.isr);
+        let status = Status {
+            reassignment_backlog: (!adding.union(removing).is_empty())
+                .then_some(outside_isr.len() as u8),
+            removes_added_replica: !adding.intersection(removing).is_empty()
+                && out
+                    .config
+                    .profile
+                    .defects
+                    .contains(Defect::StuckReassignment),
+            replication_factor: record.replication_factor as u8,
+            missing_replicas,
+            lacks_added_replica: out.config.profile.counts_added_replicas
+                && !outside_isr.is_empty()
+                && !adding.is_empty(),
+            is_under_min_isr: (record.isr.len() as u32) < minimum,
+            is_at_min_isr: record.isr.len() as u32 == minimum,
+            is_offline: record.leader.is_none(),
+            is_leaderless: !record.leader.is_some_and(is_running),
+        };
+        let old = std::mem::replace(&mut record.status, status);
+        if old.reassignment_backlog.is_none()
+            && status.reassignment_backlog.is_some()
+            && !self.backlog.has_pending_moves
+        {
+            self.backlog.readings.clear();
+        }
+        if old != status {
+            self.stats.catch_up.was_out_of_sync[partition] |= status.is_out_of_sync();
+            out.emit(Evidence::StatusChanged {
+                partition: partition.0,
+                status,
+            });
+        }
+    }
+
+    /// Reports the part of the current obstacle that has not been reported yet.
+    pub(super) fn report_obstacle(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
+        let Some(obstacle) = &mut self.partitions[partition].obstacle else {
+            return;
+        };
+        let Obstacle {
+            reason,
+            since,
+            ends,
+        } = *obstacle;
+        let until = out.now.min(ends);
+        obstacle.since = until;
+        if since < until {
+            out.emit(Change::Unavailable(Unavailable {
+                partition: partition.index(),
+                from: since,
+                until,
+                reason,
+            }));
+        }
+    }
+}

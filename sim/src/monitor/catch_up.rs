@@ -1,0 +1,101 @@
+//! Reads the backlog of the replicas that are outside their ISRs, at a fixed interval.
+
+use std::collections::BTreeMap;
+
+use super::{Monitor, View};
+use crate::engine::{SimDuration, SimTime};
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::records::Records;
+use crate::summary::Trend;
+
+/// The number of readings in a whole run.
+const READINGS: u64 = 128;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct BacklogReadings {
+    interval: SimDuration,
+    due: SimTime,
+    /// The last reading included moves that had not begun, so their start changes no trend.
+    pub has_pending_moves: bool,
+    /// The backlog in bytes since the last change of a fault, broker or assignment.
+    pub readings: Trend,
+}
+
+impl BacklogReadings {
+    /// A replica outside the ISR fetches. If that begins a trend, the backlog may be at its peak.
+    pub(super) fn on_catching_up(&mut self, now: SimTime) {
+        if self.readings.buckets().is_empty() {
+            self.due = now;
+        }
+    }
+
+    pub(crate) fn new(duration: SimDuration) -> Self {
+        BacklogReadings {
+            interval: (duration / READINGS).max(SimDuration::from_millis(1)),
+            ..BacklogReadings::default()
+        }
+    }
+}
+
+impl Monitor {
+    /// Forgets the readings, because a fault starts or ends.
+    pub(crate) fn restart_trend(&mut self) {
+        self.backlog.readings.clear();
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_backlog_due(&self, now: SimTime) -> bool {
+        now >= self.backlog.due
+    }
+
+    /// Adds a reading, and stores it in the summary. `pending` has the moves that have not begun.
+    #[cold]
+    pub(crate) fn read_backlog<'a>(
+        &mut self,
+        view: &View<'_>,
+        records: &Records,
+        pending: impl Iterator<Item = &'a (PartitionIndex, Vec<BrokerId>)>,
+        now: SimTime,
+    ) {
+        let targets = BTreeMap::from_iter(pending.map(|(partition, target)| (*partition, target)));
+        let (mut replicas, mut bytes) = (0, 0u64);
+        for partition in view.partitions() {
+            let (record, target) = (&self.partitions[partition], targets.get(&partition));
+            if target.is_none() && record.isr == record.replicas {
+                continue;
+            }
+            for (slot, &host) in view.config.partitions[partition].hosts.iter().enumerate() {
+                let is_wanted = record.replicas.contains(slot)
+                    || target.is_some_and(|target| target.contains(&host.broker));
+                if !is_wanted || record.isr.contains(slot) {
+                    continue;
+                }
+                // A restarted broker can fetch before it serves requests.
+                if !view.brokers[host.broker.index()].is_serving()
+                    && !view.replica_on(host).is_following()
+                {
+                    continue;
+                }
+                let leader = view.replica(partition, record.latest);
+                let copied = view.replica_on(host).log().log_end_offset;
+                let missing = copied.max(leader.local_start_offset())..leader.log().log_end_offset;
+                replicas += 1;
+                if !missing.is_empty() {
+                    bytes = bytes.saturating_add(records.fit(leader.term(), missing, u64::MAX).1);
+                }
+            }
+        }
+        let backlog = &mut self.backlog;
+        if replicas > 0 || !backlog.readings.buckets().is_empty() {
+            backlog
+                .readings
+                .add(now, bytes.try_into().unwrap_or(i64::MAX));
+        }
+        backlog.has_pending_moves = !targets.is_empty();
+        backlog.due = now + backlog.interval;
+        let catch_up = &mut self.stats.catch_up;
+        catch_up.replicas = replicas;
+        catch_up.bytes = bytes;
+        catch_up.bytes_max = catch_up.bytes_max.max(bytes);
+    }
+}

@@ -1,0 +1,793 @@
+//! Checks the invariants that users write.
+//!
+//! An event *touches* the partitions whose quantities it can change, and only these are evaluated
+//! after it. Between events only `time`, `since_caught_up` and `writable` change. So an expression is evaluated
+//! on ranges of values, which shows how long its result stays the same. The partition is *due*
+//! again after that time, or when a `within` period ends.
+//!
+//! An unknown quantity has the range of all values. `a && b` is thus false if `a` is false, whether
+//! or not `b` is known.
+//!
+//! An outage begins with the offer of a record that turns out to be late. So `writable` is not known
+//! while a run lasts. It counts as true, and a run with outages is repeated with [`Monitor::set_outages`].
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::{Monitor, PartitionRecord, View};
+use crate::engine::{SimDuration, SimTime};
+use crate::event::BrokerChangeKind;
+use crate::history::{Outages, Timeline};
+use crate::interval::Interval;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::expression::{Expression, Quantity, Unit};
+use crate::protocol::node::{Config, Event, Host, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
+use crate::spec::ClusterSpec;
+use crate::spec::invariant::{Invariant, Observed, StateQuantity};
+use crate::summary::{InvariantResult, InvariantViolation};
+
+/// The groups of quantities that an event can change, as bits.
+mod group {
+    pub(crate) const LEADER_LOG: u8 = 1;
+    pub(crate) const FETCH: u8 = 2;
+    pub(crate) const FOLLOWER_LOG: u8 = 4;
+    pub(crate) const ALL: u8 = u8::MAX;
+
+    /// Returns the groups whose events change a quantity. Those of [`ALL`] change every quantity.
+    pub(crate) fn of(quantity: super::StateQuantity) -> u8 {
+        use super::StateQuantity::*;
+        match quantity {
+            Leo | HighWatermark => LEADER_LOG,
+            Lag => LEADER_LOG | FOLLOWER_LOG,
+            Offset | SinceCaughtUp => FETCH,
+            FollowerLeo => FOLLOWER_LOG,
+            _ => 0,
+        }
+    }
+}
+
+/// Why a partition is evaluated. Of several in one event, the last in this list is reported. An
+/// `i32` is a `broker.id`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    #[default]
+    Time,
+    HighWatermark,
+    IdleFetch,
+    Fetched(i32),
+    Replicated(i32),
+    Appended,
+    Outage,
+    Metadata(i32),
+    Truncated(i32),
+    Resigned(i32),
+    BecameLeader(i32),
+    Isr,
+    MinIsr,
+    Elected(Option<i32>),
+    Started(i32),
+    FaultEnded(u32),
+    FaultStarted(u32),
+    Start,
+}
+
+impl Reason {
+    fn groups(self) -> u8 {
+        match self {
+            Reason::HighWatermark | Reason::Appended => group::LEADER_LOG,
+            Reason::IdleFetch | Reason::Fetched(_) => group::FETCH,
+            Reason::Replicated(_) => group::FOLLOWER_LOG,
+            _ => group::ALL,
+        }
+    }
+
+    fn describe(self, faults: &[ActiveFault]) -> String {
+        let name = |fault: u32| &faults[fault as usize].name;
+        let event = match self {
+            Reason::Time => return "as time passed".to_owned(),
+            Reason::Start => return "at the start of the run".to_owned(),
+            Reason::HighWatermark => "the high watermark moved".to_owned(),
+            Reason::IdleFetch => "a fetch without new records".to_owned(),
+            Reason::Fetched(id) => format!("the leader handled a fetch of broker {id}"),
+            Reason::Replicated(id) => format!("broker {id} copied records"),
+            Reason::Appended => "the leader appended records".to_owned(),
+            Reason::Metadata(id) => format!("broker {id} applied a change of the partition"),
+            Reason::Truncated(id) => format!("broker {id} truncated its log"),
+            Reason::Resigned(id) => format!("broker {id} stopped leading"),
+            Reason::BecameLeader(id) => format!("broker {id} began to lead"),
+            Reason::Outage => "an outage began".to_owned(),
+            Reason::Isr => "the ISR or the replicas changed".to_owned(),
+            Reason::MinIsr => "min.insync.replicas changed".to_owned(),
+            Reason::Elected(Some(id)) => format!("the controller elected broker {id}"),
+            Reason::Elected(None) => "the controller found no leader".to_owned(),
+            Reason::Started(id) => format!("broker {id} started"),
+            Reason::FaultEnded(fault) => format!("the fault {} ended", name(fault)),
+            Reason::FaultStarted(fault) => format!("the fault {} began", name(fault)),
+        };
+        format!("after {event}")
+    }
+}
+
+#[derive(Clone, Debug)]
+struct ActiveFault {
+    name: String,
+    /// The occurrences that have begun and not ended.
+    occurrences: u32,
+    /// The brokers that it has stopped, and that have not started again.
+    stopped: Vec<BrokerId>,
+}
+
+impl ActiveFault {
+    fn is_active(&self) -> bool {
+        self.occurrences > 0 || !self.stopped.is_empty()
+    }
+}
+
+/// The truth of an invariant for one partition or follower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Truth {
+    NoPremise,
+    Holds,
+    Fails,
+    Unknown,
+}
+
+/// The quantities of one partition and one of its followers, from `now` on.
+#[derive(Clone, Copy)]
+struct Reading<'a> {
+    monitor: &'a Monitor,
+    view: &'a View<'a>,
+    faults: &'a [ActiveFault],
+    partition: PartitionIndex,
+    record: &'a PartitionRecord,
+    /// The controller's leader, while it acts as the leader.
+    leader: Option<(Host, &'a Replica)>,
+    slot: ReplicaSlot,
+    now: SimTime,
+    /// The bounds cover this many more milliseconds.
+    span_ms: i64,
+    /// The bounds cover the fetches that skip the partition.
+    with_idle_fetches: bool,
+    /// `None` if no producer writes to the partition.
+    writable: Option<bool>,
+}
+
+impl Reading<'_> {
+    #[inline]
+    fn truth(&self, invariant: &Invariant) -> Truth {
+        let premise = invariant
+            .premise
+            .as_ref()
+            .map_or(Interval::TRUE, |it| self.bounds(it));
+        if premise == Interval::FALSE {
+            return Truth::NoPremise;
+        }
+        match (premise, self.bounds(&invariant.condition)) {
+            (Interval::TRUE, Interval::TRUE) => Truth::Holds,
+            (Interval::TRUE, Interval::FALSE) => Truth::Fails,
+            _ => Truth::Unknown,
+        }
+    }
+
+    fn bounds(&self, expression: &Expression<Observed>) -> Interval {
+        Interval::of(expression, &|quantity| self.value(quantity))
+    }
+
+    #[inline]
+    fn value(&self, quantity: Observed) -> Interval {
+        use StateQuantity::*;
+        let Reading {
+            view,
+            partition,
+            record,
+            slot,
+            ..
+        } = *self;
+        let quantity = match quantity {
+            Observed::State(quantity) => quantity,
+            Observed::Fault(index) => return Interval::exactly(self.faults[index].is_active()),
+        };
+        let leader = self.leader.map(|(_, replica)| replica.state());
+        let offset =
+            || Some(leader?.follower(slot).log_end_offset).filter(|&it| it != UNKNOWN_OFFSET);
+        let value = match quantity {
+            Time => return self.growing(self.now.as_millis() as i64),
+            SinceCaughtUp => return self.since_caught_up(),
+            Writable => return self.writable.map_or(Interval(0, 1), Interval::exactly),
+            Faults => Some(self.faults.iter().filter(|it| it.is_active()).count() as i64),
+            HasLeader => Some(record.leader.is_some().into()),
+            Leader => Some(record.leader.map_or(-1, |slot| self.id(slot).into())),
+            IsrSize => Some(record.isr.len() as i64),
+            MinIsr => Some((self.monitor.min_insync_replicas(view.config, partition)).into()),
+            Replicas => Some(record.replicas.len() as i64),
+            Leo => leader.map(|state| state.log_end_offset()),
+            HighWatermark => leader.map(|state| state.high_watermark()),
+            LagTimeMax => Some(view.config.leader.lag.time_max.as_millis()),
+            Follower => Some(self.id(slot).into()),
+            InIsr => Some(record.isr.contains(slot).into()),
+            Offset => offset(),
+            FollowerLeo => Some(view.replica(partition, slot).log().log_end_offset),
+            Lag => self
+                .leader
+                .map(|(_, it)| view.follower_lag(it.into(), view.replica(partition, slot))),
+        };
+        value.map_or(Interval::UNKNOWN, Interval::exactly)
+    }
+
+    fn growing(&self, value: i64) -> Interval {
+        Interval(value.into(), (value + self.span_ms).into())
+    }
+
+    fn since_caught_up(&self) -> Interval {
+        let Some((host, replica)) = self.leader else {
+            return Interval::UNKNOWN;
+        };
+        let broker = &self.view.brokers[host.broker.index()];
+        let follower = broker.follower(host.replica, self.slot, self.view.config);
+        let bounds = self.growing(follower.caught_up_age(clock_ms(self.now)).as_millis());
+        let is_idle = replica.state().isr().contains(self.slot)
+            && follower.log_end_offset == replica.log().log_end_offset;
+        if self.with_idle_fetches && is_idle {
+            Interval(0, bounds.1)
+        } else {
+            bounds
+        }
+    }
+
+    fn id(&self, slot: ReplicaSlot) -> i32 {
+        (self.monitor.id_of(self.view.config, self.partition, slot)).broker
+    }
+
+    /// Returns the truth now, the milliseconds up to `span_ms` for which it stays the same, and
+    /// whether a fetch that skips the partition can change it in that time.
+    fn forecast(&self, invariant: &Invariant, mut span_ms: i64) -> (Truth, i64, bool) {
+        let truth_over = |span_ms, with_idle_fetches| {
+            let reading = Reading {
+                span_ms,
+                with_idle_fetches,
+                ..*self
+            };
+            reading.truth(invariant)
+        };
+        let lasting = truth_over(span_ms, true);
+        if lasting != Truth::Unknown {
+            return (lasting, span_ms, false);
+        }
+        let truth = self.truth(invariant);
+        if truth == Truth::Unknown {
+            // Time can still decide it. A follower with an unknown offset is never idle.
+            return (truth, self.steady_span(invariant, span_ms), false);
+        }
+        let watches_fetches = truth_over(0, true) != truth;
+        while truth_over(span_ms, !watches_fetches) != truth {
+            span_ms /= 2;
+        }
+        (truth, span_ms, watches_fetches)
+    }
+
+    /// Returns a time up to `span_ms` in which no comparison of the invariant changes its result.
+    fn steady_span(&self, invariant: &Invariant, mut span_ms: i64) -> i64 {
+        let conditions = invariant.expressions().flat_map(Expression::parts);
+        for part in conditions.filter(|part| part.unit() == Some(Unit::Condition)) {
+            while (Reading { span_ms, ..*self }).bounds(part) != self.bounds(part) {
+                span_ms /= 2;
+            }
+        }
+        span_ms
+    }
+
+    /// Lists the quantities that the invariant reads, and the state of the partition.
+    fn describe(&self, invariant: &Invariant) -> String {
+        use StateQuantity::*;
+        let mut values = Vec::new();
+        for quantity in quantities(invariant).chain([Leader, HighWatermark, Leo]) {
+            let value = match (self.value(Observed::State(quantity)), quantity.unit()) {
+                (Interval(low, high), _) if low < high => "unknown".to_owned(),
+                (Interval(-1, _), _) if quantity == Leader => "none".to_owned(),
+                (Interval(value, _), Unit::Condition) => (value != 0).to_string(),
+                // Kafka writes 0 and −1 as the time for "never".
+                (Interval(age, _), _)
+                    if quantity == SinceCaughtUp
+                        && age >= clock_ms(self.now).as_millis().into() =>
+                {
+                    "never".to_owned()
+                }
+                (Interval(ms, _), Unit::Time) => SimDuration::from_millis(ms as u64).to_string(),
+                (Interval(value, _), _) => value.to_string(),
+            };
+            let text = format!("{quantity} = {value}");
+            if !values.contains(&text) {
+                values.push(text);
+            }
+        }
+        let isr = self.record.isr.iter().map(|slot| self.id(slot));
+        let faults = self.faults.iter().filter(|fault| fault.is_active());
+        format!(
+            "{}, ISR = [{}], active faults = [{}]",
+            values.join(", "),
+            joined(isr),
+            joined(faults.map(|fault| &fault.name))
+        )
+    }
+}
+
+fn joined(items: impl Iterator<Item = impl fmt::Display>) -> String {
+    Vec::from_iter(items.map(|item| item.to_string())).join(", ")
+}
+
+fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
+    let all = invariant.expressions().flat_map(Expression::quantities);
+    all.filter_map(|quantity| match quantity {
+        Observed::State(quantity) => Some(quantity),
+        Observed::Fault(_) => None,
+    })
+}
+
+/// When and why a condition with `within` became false, by slot.
+type Failing = [Option<(SimTime, Reason)>; REPLICAS_MAX];
+
+/// The purpose of a [`Check`]. A `usize` is the index of the user's invariant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Own,
+    /// It checks [`Invariant::worst_case`]. If that holds, the invariant could not have failed.
+    WorstCase(usize),
+    /// It also counts the periods that the load may have missed as outages.
+    WithMissed(usize),
+}
+
+/// One invariant and its results so far.
+#[derive(Clone, Debug)]
+struct Check {
+    invariant: Invariant,
+    /// The [`group`]s of its quantities.
+    groups: u8,
+    is_of_follower: bool,
+    reads_time: bool,
+    /// By partition. A partition that has violated it is not evaluated again.
+    is_violated: Vec<bool>,
+    /// By partition: whether its latest result depended on an unknown value.
+    is_unknown: Vec<bool>,
+    /// By partition; empty without `within`.
+    failing: Vec<Failing>,
+    /// By partition; empty unless [`Monitor::set_outages`] has set them.
+    outages: Vec<Timeline>,
+    role: Role,
+    result: InvariantResult,
+}
+
+impl Check {
+    fn new(invariant: &Invariant, role: Role, partitions: usize) -> Self {
+        use StateQuantity::{SinceCaughtUp, Time};
+        Check {
+            groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
+            is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
+            reads_time: quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp)),
+            is_violated: vec![false; partitions],
+            is_unknown: vec![false; partitions],
+            failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
+            outages: Vec::new(),
+            role,
+            result: InvariantResult {
+                name: invariant.name.clone(),
+                text: invariant.text.clone(),
+                ..InvariantResult::default()
+            },
+            invariant: invariant.clone(),
+        }
+    }
+
+    /// Evaluates it for a partition, and lowers `watch.due` to the time of its next evaluation.
+    /// `is_due` means that all events of this time have happened.
+    #[inline]
+    fn evaluate(&mut self, mut reading: Reading<'_>, watch: &mut Watch, is_due: bool) {
+        let (now, partition, record) = (reading.now, reading.partition, reading.record);
+        let slots = match (self.is_of_follower, record.leader) {
+            (false, _) => ReplicaSet::only(0),
+            (true, None) => record.replicas,
+            (true, Some(leader)) => record.replicas.without(ReplicaSet::only(leader)),
+        };
+        let mut reason = watch.reason;
+        if let Some(outage) = (self.outages.get(partition.index())).and_then(|it| it.next(now)) {
+            let is_writable = now < outage.from;
+            reading.writable = Some(is_writable);
+            watch.due = watch.due.min(if is_writable {
+                outage.from
+            } else {
+                outage.until
+            });
+            if now == outage.from {
+                reason = reason.max(Reason::Outage);
+            }
+        }
+        let within = self.invariant.within.as_ref().map(|it| {
+            SimDuration::from_millis(reading.bounds(it).0.clamp(0, i64::MAX.into()) as u64)
+        });
+        let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
+        self.is_unknown[partition.index()] = false;
+        for slot in slots.iter() {
+            reading.slot = slot;
+            let earlier = previous.as_ref().and_then(|failing| failing[slot]);
+            match self.truth(&reading, watch) {
+                Truth::NoPremise => {}
+                Truth::Unknown => {
+                    self.result.was_unknown = true;
+                    self.is_unknown[partition.index()] = true;
+                    // Only a known value ends a `within` period.
+                    if let (Some((since, _)), Some(within)) = (earlier, within) {
+                        self.failing[partition.index()][slot] = earlier;
+                        if now < since + within {
+                            watch.due = watch.due.min(since + within);
+                        } else {
+                            self.result.untestable = Some(
+                                "its condition was false, and then unknown until its time limit",
+                            );
+                        }
+                    }
+                }
+                Truth::Holds => self.result.is_tested = true,
+                Truth::Fails => {
+                    self.result.is_tested = true;
+                    let Some(within) = within else {
+                        return self.violate(&reading, reason.describe(reading.faults));
+                    };
+                    let (since, reason) = earlier.unwrap_or((now, reason));
+                    if is_due && now >= since + within {
+                        let reason = reason.describe(reading.faults);
+                        let event = format!("the condition became false at {since}, {reason}");
+                        return self.violate(&reading, event);
+                    }
+                    self.failing[partition.index()][slot] = Some((since, reason));
+                    watch.due = watch.due.min(now.max(since + within));
+                }
+            }
+        }
+    }
+
+    #[inline]
+    fn truth(&self, reading: &Reading<'_>, watch: &mut Watch) -> Truth {
+        if !self.reads_time {
+            return reading.truth(&self.invariant);
+        }
+        let now_ms = reading.now.as_millis();
+        let last_ms = (watch.due - SimDuration::from_nanos(1)).as_millis();
+        let wanted_ms = last_ms.saturating_sub(now_ms) as i64;
+        let (truth, span_ms, watches_fetches) = reading.forecast(&self.invariant, wanted_ms);
+        watch.watches_fetches |= watches_fetches;
+        if span_ms < wanted_ms {
+            watch.due = SimTime::from_millis(now_ms + span_ms as u64 + 1);
+        }
+        truth
+    }
+
+    #[cold]
+    fn violate(&mut self, reading: &Reading<'_>, event: String) {
+        self.is_violated[reading.partition.index()] = true;
+        self.result.partitions += 1;
+        let first = || InvariantViolation {
+            at: reading.now,
+            partition: reading.partition.index(),
+            follower: self.is_of_follower.then(|| reading.id(reading.slot)),
+            event,
+            state: reading.describe(&self.invariant),
+        };
+        self.result.violation.get_or_insert_with(first);
+    }
+}
+
+/// When and why a partition is evaluated next.
+#[derive(Clone, Copy, Debug)]
+struct Watch {
+    /// The [`group`]s that the current event has touched.
+    touched: u8,
+    reason: Reason,
+    due: SimTime,
+    /// A fetch that skips the partition can change a result.
+    watches_fetches: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct InvariantChecker {
+    checks: Vec<Check>,
+    /// The [`group`]s of all checks.
+    groups: u8,
+    faults: Vec<ActiveFault>,
+    /// By partition.
+    watches: Vec<Watch>,
+    touched: Vec<PartitionIndex>,
+    /// Each partition that is due at some time.
+    queue: BTreeSet<(SimTime, u32)>,
+    /// By partition.
+    has_producers: Vec<bool>,
+    /// The partitions with [`Watch::watches_fetches`].
+    watching: Vec<PartitionIndex>,
+    /// The number of fetches up to the previous event.
+    fetches: u64,
+}
+
+impl InvariantChecker {
+    /// Returns `None` if the cluster has no invariants.
+    pub(crate) fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
+        let invariants = spec.invariants.iter();
+        let worst_cases = invariants.clone().enumerate().filter_map(|(index, it)| {
+            Some(Check::new(
+                &it.worst_case()?,
+                Role::WorstCase(index),
+                partitions,
+            ))
+        });
+        let own = invariants.map(|it| Check::new(it, Role::Own, partitions));
+        let checks = Vec::from_iter(own.chain(worst_cases));
+        let groups = checks.iter().map(|it| it.groups).reduce(|a, b| a | b)?;
+        let faults = spec.faults.iter().map(|fault| ActiveFault {
+            name: fault.name.clone(),
+            occurrences: 0,
+            stopped: Vec::new(),
+        });
+        let mut has_producers = vec![false; partitions];
+        for stream in spec.streams() {
+            has_producers[stream.partition as usize] = true;
+        }
+        let watch = Watch {
+            touched: 0,
+            reason: Reason::Time,
+            due: SimTime::MAX,
+            watches_fetches: false,
+        };
+        let mut checker = Box::new(InvariantChecker {
+            checks,
+            groups,
+            faults: faults.collect(),
+            watches: vec![watch; partitions],
+            touched: Vec::new(),
+            queue: BTreeSet::new(),
+            has_producers,
+            watching: Vec::new(),
+            fetches: 0,
+        });
+        checker.touch_all(Reason::Start);
+        Some(checker)
+    }
+
+    #[inline]
+    fn touch(&mut self, partition: PartitionIndex, reason: Reason) {
+        let (groups, watch) = (reason.groups(), &mut self.watches[partition]);
+        if groups == group::ALL || groups & self.groups != 0 {
+            if watch.touched == 0 {
+                self.touched.push(partition);
+            }
+            watch.touched |= groups;
+            watch.reason = watch.reason.max(reason);
+        }
+    }
+
+    /// The lowest partition is touched first, and so is reported if several fail together.
+    fn touch_all(&mut self, reason: Reason) {
+        (0..self.watches.len() as u32).for_each(|index| self.touch(PartitionIndex(index), reason));
+    }
+
+    /// Evaluates the checks that the changes of a partition affect.
+    fn evaluate(
+        &mut self,
+        monitor: &Monitor,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        now: SimTime,
+        is_due: bool,
+    ) {
+        let record = &monitor.partitions[partition];
+        let host = record
+            .leader
+            .map(|slot| view.config.partitions[partition].hosts[slot]);
+        let leader = host.map(|host| (host, view.replica_on(host)));
+        let reading = Reading {
+            monitor,
+            view,
+            faults: &self.faults,
+            partition,
+            record,
+            leader: leader.filter(|(_, replica)| replica.state().is_leading()),
+            slot: 0,
+            now,
+            span_ms: 0,
+            with_idle_fetches: false,
+            writable: self.has_producers[partition].then_some(true),
+        };
+        let watch = &mut self.watches[partition];
+        let before = *watch;
+        for check in &mut self.checks {
+            let is_touched =
+                is_due || watch.touched == group::ALL || watch.touched & check.groups != 0;
+            if is_touched && !check.is_violated[partition.index()] {
+                check.evaluate(reading, watch, is_due);
+            }
+        }
+        watch.touched = 0;
+        watch.reason = Reason::Time;
+        if watch.due != before.due {
+            self.queue.remove(&(before.due, partition.0));
+            self.queue.insert((watch.due, partition.0));
+        }
+        if watch.watches_fetches && !before.watches_fetches {
+            self.watching.push(partition);
+        }
+    }
+
+    /// Returns the results. All partitions that are due must have been evaluated.
+    fn results(&self) -> Vec<InvariantResult> {
+        let mut results = Vec::new();
+        for check in &self.checks {
+            let open = check.failing.iter().flatten().flatten();
+            let ends_unknown = check.is_unknown.contains(&true);
+            let unknown = ends_unknown.then_some(
+                "it needs a value that was unknown at the end; try a premise such as in_isr",
+            );
+            match (check.role, &check.result.violation) {
+                (Role::Own, _) => results.push(InvariantResult {
+                    open: open.map(|&(since, _)| since).min(),
+                    untestable: check.result.untestable.or(unknown),
+                    ..check.result.clone()
+                }),
+                (Role::WorstCase(index), None) if results[index].is_tested => {
+                    results[index].untestable = Some("its premise never lasted for its time limit");
+                }
+                (Role::WithMissed(index), violation)
+                    if violation.is_some() || open.clone().count() > 0 =>
+                {
+                    results[index].untestable = Some(Outages::MISSED)
+                }
+                _ => {}
+            }
+        }
+        results
+    }
+}
+
+impl Monitor {
+    #[inline(always)]
+    pub(crate) fn has_invariants(&self) -> bool {
+        self.invariants.is_some()
+    }
+
+    /// Touches the partition that an event changes. `broker` is the node that emits it.
+    #[inline(never)]
+    pub(super) fn touch(&mut self, event: Event<'_>, broker: BrokerId, config: &Config) {
+        let Some(checker) = &mut self.invariants else {
+            return;
+        };
+        let (id, partitions) = (self.ids[broker], &config.partitions);
+        let (partition, reason) = match event {
+            Event::Appended { replica, .. } => (replica.partition(), Reason::Appended),
+            Event::HighWatermark { replica, from } if from != replica.log().high_watermark => {
+                (replica.partition(), Reason::HighWatermark)
+            }
+            Event::FetchRead {
+                partition,
+                slot,
+                is_unchanged: false,
+                ..
+            } => {
+                let follower = self.ids[partitions[partition].hosts[slot].broker];
+                (partition, Reason::Fetched(follower))
+            }
+            Event::Replicated(replica, _) => (replica.partition(), Reason::Replicated(id)),
+            Event::Truncated { replica, .. } | Event::Deleted { replica, .. } => {
+                (replica.partition(), Reason::Truncated(id))
+            }
+            Event::BecameLeader(replica) => (replica.partition(), Reason::BecameLeader(id)),
+            Event::Resigned(replica) => (replica.partition(), Reason::Resigned(id)),
+            Event::RoleChanged(partition) => (partition, Reason::Metadata(id)),
+            Event::IsrWritten(replica) => (replica.partition(), Reason::Isr),
+            Event::MinIsrChanged(partition, _) => (partition, Reason::MinIsr),
+            Event::PartitionChanged {
+                partition, state, ..
+            } => {
+                let slot = state
+                    .leader
+                    .and_then(|it| partitions[partition].slot_of(it));
+                let elected = Reason::Elected(state.leader.map(|leader| self.ids[leader]));
+                let is_same = slot == self.partitions[partition].leader;
+                (partition, if is_same { Reason::Isr } else { elected })
+            }
+            Event::Process(started, BrokerChangeKind::Started) => {
+                for fault in &mut checker.faults {
+                    fault.stopped.retain(|&stopped| stopped != started);
+                }
+                return checker.touch_all(Reason::Started(id));
+            }
+            _ => return,
+        };
+        checker.touch(partition, reason);
+    }
+
+    /// Sets the times at which `writable` is false. Call it before the first event.
+    pub(crate) fn set_outages(&mut self, outages: &Outages) {
+        let Some(checker) = &mut self.invariants else {
+            return;
+        };
+        for index in 0..checker.checks.len() {
+            let check = &mut checker.checks[index];
+            if !check.invariant.reads_outages() {
+                continue;
+            }
+            let with_missed = Check {
+                outages: outages.with_missed().partitions,
+                role: Role::WithMissed(index),
+                ..check.clone()
+            };
+            if !with_missed.outages.iter().all(Timeline::is_complete) {
+                check.result.untestable =
+                    Some("a partition had too many outages to check each one");
+            }
+            check.outages.clone_from(&outages.observed.partitions);
+            checker.checks.push(with_missed);
+        }
+    }
+
+    /// Records that a fault has begun. It is active until it ends and all `stopped` have started again.
+    pub(crate) fn on_fault_started(&mut self, index: u32, stopped: &[BrokerId]) {
+        if let Some(checker) = &mut self.invariants {
+            let fault = &mut checker.faults[index as usize];
+            fault.occurrences += 1;
+            fault.stopped.extend(stopped);
+            checker.touch_all(Reason::FaultStarted(index));
+        }
+    }
+
+    pub(crate) fn on_fault_ended(&mut self, index: u32) {
+        if let Some(checker) = &mut self.invariants {
+            checker.faults[index as usize].occurrences -= 1;
+            checker.touch_all(Reason::FaultEnded(index));
+        }
+    }
+
+    /// Evaluates the touched partitions. Call it after each event.
+    #[inline(never)]
+    pub(crate) fn check_touched(&mut self, view: &View<'_>, now: SimTime) {
+        let has_work = |it: &mut Box<InvariantChecker>| {
+            let has_fetched =
+                std::mem::replace(&mut it.fetches, self.stats.fetches) != self.stats.fetches;
+            while has_fetched && let Some(partition) = it.watching.pop() {
+                it.watches[partition].watches_fetches = false;
+                it.touch(partition, Reason::IdleFetch);
+            }
+            !it.touched.is_empty()
+        };
+        if let Some(mut checker) = self.invariants.take_if(has_work) {
+            for index in 0..checker.touched.len() {
+                let partition = checker.touched[index];
+                checker.evaluate(self, view, partition, now, false);
+            }
+            checker.touched.clear();
+            self.invariants = Some(checker);
+        }
+    }
+
+    /// Evaluates the partitions that are due before `time`. Call it before each event.
+    #[inline(never)]
+    pub(crate) fn check_due(&mut self, view: &View<'_>, time: SimTime) {
+        let has_work =
+            |it: &mut Box<InvariantChecker>| it.queue.first().is_some_and(|it| it.0 < time);
+        while let Some(mut checker) = self.invariants.take_if(has_work) {
+            if let Some((due, partition)) = checker.queue.pop_first() {
+                let partition = PartitionIndex(partition);
+                checker.watches[partition].due = SimTime::MAX;
+                checker.evaluate(self, view, partition, due, true);
+            }
+            self.invariants = Some(checker);
+        }
+    }
+
+    /// Returns the results of a run that ends at `now`.
+    pub(super) fn finish_invariants(
+        &mut self,
+        view: &View<'_>,
+        now: SimTime,
+    ) -> Vec<InvariantResult> {
+        self.check_due(view, now + SimDuration::from_nanos(1));
+        self.invariants
+            .as_ref()
+            .map_or_else(Vec::new, |it| it.results())
+    }
+}

@@ -1,0 +1,440 @@
+//! The true lags of followers, consumers, mirrors and share groups.
+//!
+//! They come from the logs, and are measured after each event that can change them. So they also grow
+//! for a reader that sends no request, and no peak falls between two samples.
+
+mod backlog;
+mod extremes;
+mod mirror;
+mod share;
+
+use std::collections::BTreeSet;
+
+use self::extremes::Extremes;
+use self::mirror::MirrorRecord;
+use self::share::ShareRecord;
+use super::{Judge, Monitor, View};
+use crate::engine::{SimDuration, SimTime};
+use crate::event::reader::{
+    MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
+};
+use crate::event::{self, LagSample, Observer};
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::node::{Consumer, Event};
+use crate::spec::ClusterSpec;
+use crate::summary::Backlog;
+
+/// Read access to the consumers and share groups.
+pub(crate) struct Readers<'a, 'b> {
+    pub consumers: &'a [Consumer],
+    pub share: &'b dyn Fn(ReaderPartition) -> ShareView<'a>,
+}
+
+/// A client that reads a partition.
+#[derive(Clone, Copy, Debug)]
+enum Reader {
+    /// With its index.
+    Consumer(usize),
+    Mirror(ReaderPartition),
+    Share(ReaderPartition),
+}
+
+/// The state of one mirror or share group.
+#[derive(Clone, Debug)]
+struct Backlogs<R> {
+    /// Indexed by [`ReaderPartition::index`].
+    records: Vec<R>,
+    extremes: Extremes,
+}
+
+impl<R> Backlogs<R> {
+    fn new(records: impl Iterator<Item = R>) -> Self {
+        let records = Vec::from_iter(records);
+        Backlogs {
+            extremes: Extremes::new(records.len()),
+            records,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lags {
+    /// By partition; empty if the cluster has no reader.
+    readers: Vec<Vec<Reader>>,
+    /// The trend of each consumer, without those of mirrors.
+    consumers: Vec<Backlog>,
+    mirrors: Vec<Backlogs<MirrorRecord>>,
+    share_groups: Vec<Backlogs<ShareRecord>>,
+    /// The partitions in which the current event may have raised the lag of a follower.
+    stale_followers: Vec<PartitionIndex>,
+    /// The partitions in which it may have changed the lag of a reader.
+    stale_readers: Vec<PartitionIndex>,
+    /// When observers last got the lags of single partitions.
+    emitted_at: SimTime,
+    /// Copies of these fields of `LagSpec`.
+    partition_interval: SimDuration,
+    last_sample: SimTime,
+}
+
+impl Lags {
+    pub(super) fn new(spec: &ClusterSpec, partitions: usize) -> Self {
+        let mut lags = Lags {
+            partition_interval: spec.lag.partition_interval,
+            last_sample: spec.lag.last_sample,
+            ..Lags::default()
+        };
+        let mut add = |partition: PartitionIndex, reader| {
+            lags.readers.resize(partitions, Vec::new());
+            lags.readers[partition].push(reader);
+            partition
+        };
+        // The consumers of mirrors come last.
+        let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
+        lags.consumers = vec![Backlog::default(); consumers.len()];
+        for (index, consumer) in consumers.iter().enumerate() {
+            for partition in spec.select_partitions(consumer.topic, consumer.partition) {
+                add(PartitionIndex(partition), Reader::Consumer(index));
+            }
+        }
+        for (reader, mirror) in spec.lag.mirrors.iter().enumerate() {
+            let client = spec.consumers[mirror.consumer as usize].client;
+            let records = mirror.partitions.iter().zip(0..).map(|(copy, index)| {
+                let reader = Reader::Mirror(ReaderPartition { reader, index });
+                let (topic, number) = copy.0;
+                let first = if client.mirror_starts_at_end() {
+                    spec.topics[topic].stored_records(number)
+                } else {
+                    0
+                };
+                MirrorRecord::new(mirror, add(spec.partition_index(copy.0), reader), first)
+            });
+            lags.mirrors.push(Backlogs::new(records));
+        }
+        for (reader, group) in spec.lag.share_groups.iter().enumerate() {
+            let settings = group.settings.with_defects_of(&spec.profile);
+            let records = spec.partitions_of(group.topic).zip(0..).map(|(it, index)| {
+                let reader = Reader::Share(ReaderPartition { reader, index });
+                ShareRecord::new(settings, add(PartitionIndex(it), reader))
+            });
+            lags.share_groups.push(Backlogs::new(records));
+        }
+        (0..partitions as u32).for_each(|it| lags.touch(PartitionIndex(it)));
+        lags
+    }
+
+    /// Marks the lags that a node's event can change.
+    #[inline(always)]
+    pub(super) fn on_event(&mut self, event: &Event<'_>) {
+        match *event {
+            Event::Appended { replica, .. } => self.stale_followers.push(replica.partition()),
+            Event::HighWatermark { replica, .. } => self.touch_readers(replica.partition()),
+            Event::ConsumerMoved { partition, .. } | Event::Expired(partition, _) => {
+                self.touch_readers(partition)
+            }
+            Event::BecameLeader(replica)
+            | Event::Truncated { replica, .. }
+            | Event::Deleted { replica, .. } => self.touch(replica.partition()),
+            Event::PartitionChanged { partition, .. } => self.touch(partition),
+            _ => {}
+        }
+    }
+
+    fn touch(&mut self, partition: PartitionIndex) {
+        self.stale_followers.push(partition);
+        self.touch_readers(partition);
+    }
+
+    #[inline]
+    fn touch_readers(&mut self, partition: PartitionIndex) {
+        if !self.readers.is_empty() && self.stale_readers.last() != Some(&partition) {
+            self.stale_readers.push(partition);
+        }
+    }
+
+    /// Returns the number of committed records of a partition that a reader still has to process.
+    fn backlog(
+        &self,
+        reader: Reader,
+        partition: PartitionIndex,
+        view: &View<'_>,
+        readers: &Readers<'_, '_>,
+        now: SimTime,
+    ) -> i64 {
+        match reader {
+            Reader::Consumer(index) => {
+                readers.consumers[index].lag(partition, view.committed(partition), now)
+            }
+            Reader::Mirror(id) => self.mirrors[id.reader].records[id.index].backlog(view),
+            Reader::Share(id) => {
+                self.share_groups[id.reader].records[id.index].backlog(view, (readers.share)(id))
+            }
+        }
+    }
+}
+
+impl Monitor {
+    #[inline]
+    pub(crate) fn on_mirror_event(
+        &mut self,
+        id: ReaderPartition,
+        event: MirrorEvent,
+        state: MirrorView<'_>,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let mirror = &mut self.lags.mirrors[id.reader];
+        if matches!(
+            event,
+            MirrorEvent::Started | MirrorEvent::EndOffsetRead { .. }
+        ) {
+            for (rule, meter) in state.meters.iter().enumerate() {
+                mirror
+                    .extremes
+                    .set_reported(id.index, rule, meter.state().reported, now);
+            }
+        }
+        let record = &mut mirror.records[id.index];
+        let (reported, partition) = (&mut self.reported, record.source);
+        let changes_backlog = !matches!(event, MirrorEvent::EndOffsetRead { .. });
+        record.on_event(
+            event,
+            state,
+            &mut Judge {
+                reported,
+                partition,
+                now,
+                observer,
+            },
+        );
+        if changes_backlog {
+            self.lags.touch_readers(partition);
+        }
+    }
+
+    pub(crate) fn on_share_event(
+        &mut self,
+        id: ReaderPartition,
+        event: SharePartitionEvent,
+        state: ShareView<'_>,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let group = &mut self.lags.share_groups[id.reader];
+        if let SharePartitionEvent::Described { lag, .. } = event {
+            group.extremes.set_reported(id.index, 0, lag, now);
+        }
+        let record = &mut group.records[id.index];
+        let (reported, partition) = (&mut self.reported, record.partition);
+        let committed = self.partitions[partition].committed;
+        record.on_event(
+            event,
+            state,
+            committed,
+            &mut Judge {
+                reported,
+                partition,
+                now,
+                observer,
+            },
+        );
+        self.lags.touch_readers(partition);
+    }
+
+    /// Whether [`Self::measure_lags`] has work to do.
+    #[inline(always)]
+    pub(crate) fn has_stale_lags(&self) -> bool {
+        !(self.lags.stale_followers.is_empty() && self.lags.stale_readers.is_empty())
+    }
+
+    /// Measures the lags that the last event may have changed.
+    #[inline]
+    pub(crate) fn measure_lags(
+        &mut self,
+        view: &View<'_>,
+        readers: &Readers<'_, '_>,
+        now: SimTime,
+    ) {
+        let (lags, stats) = (&mut self.lags, &mut self.stats);
+        while let Some(partition) = lags.stale_followers.pop() {
+            let record = &self.partitions[partition];
+            let leader = view.latest_log(partition);
+            for slot in record.replicas.iter().filter(|&it| it != record.latest) {
+                let lag = view.follower_lag(leader, view.replica(partition, slot));
+                stats.lag_messages_max = stats.lag_messages_max.max(lag);
+                if lag > 0 && !record.isr.contains(slot) {
+                    stats.lag_outside_isr_at = now;
+                }
+            }
+        }
+        while let Some(partition) = lags.stale_readers.pop() {
+            for index in 0..lags.readers[partition].len() {
+                let reader = lags.readers[partition][index];
+                let lag = lags.backlog(reader, partition, view, readers, now);
+                match reader {
+                    Reader::Consumer(_) => {
+                        stats.consumers.lag_max = stats.consumers.lag_max.max(lag)
+                    }
+                    Reader::Mirror(id) => lags.mirrors[id.reader]
+                        .extremes
+                        .set_backlog(id.index, lag, now),
+                    Reader::Share(id) => lags.share_groups[id.reader]
+                        .extremes
+                        .set_backlog(id.index, lag, now),
+                }
+            }
+        }
+    }
+
+    /// Adds a sample to the trend of each consumer.
+    pub(crate) fn sample_consumers(
+        &mut self,
+        spec: &ClusterSpec,
+        view: &View<'_>,
+        consumers: &[Consumer],
+        now: SimTime,
+    ) {
+        let all = spec
+            .consumers
+            .iter()
+            .zip(consumers)
+            .zip(&mut self.lags.consumers);
+        for ((own, consumer), backlog) in all.filter(|((own, _), _)| own.start <= now) {
+            let (mut records, mut committed) = (consumer.unprocessed(now), 0);
+            for partition in spec
+                .select_partitions(own.topic, own.partition)
+                .map(PartitionIndex)
+            {
+                records += consumer.lag(partition, view.committed(partition), now);
+                committed += view.committed(partition).end;
+            }
+            let cycle = own.client.consumer.fetch_max_wait + own.record_time;
+            backlog.record_consumer(now, records, committed, cycle);
+        }
+    }
+
+    /// Names the first reader whose backlog grows.
+    pub(crate) fn reader_falling_behind(&self, spec: &ClusterSpec) -> Option<String> {
+        if let Some(index) = self.lags.consumers.iter().position(Backlog::is_growing) {
+            return Some(format!("consumer {}", spec.consumers[index].name));
+        }
+        let (name, reader) = self
+            .stats
+            .lag
+            .readers
+            .iter()
+            .find(|(_, it)| it.backlog.is_growing())?;
+        let kind = if reader.is_mirror() {
+            "mirror"
+        } else {
+            "share group"
+        };
+        Some(format!("{kind} {name}"))
+    }
+
+    /// Names the first reader that has a backlog.
+    pub(crate) fn reader_behind(
+        &self,
+        spec: &ClusterSpec,
+        view: &View<'_>,
+        readers: &Readers<'_, '_>,
+        now: SimTime,
+    ) -> Option<String> {
+        // A reader that will begin at the end of the log has no backlog, but it has not caught up either.
+        let lacks_position = |reader, partition| match reader {
+            Reader::Consumer(index) => readers.consumers[index].lacks_position(partition, now),
+            Reader::Share(id) => {
+                spec.lag.share_groups[id.reader].start <= now && (readers.share)(id).starts_at_end
+            }
+            Reader::Mirror(_) => false,
+        };
+        let mut partitions = view.partitions().zip(&self.lags.readers);
+        let behind = partitions.find_map(|(partition, own)| {
+            own.iter().find(|&&it| {
+                self.lags.backlog(it, partition, view, readers, now) > 0
+                    || (lacks_position(it, partition) && !view.committed(partition).is_empty())
+            })
+        });
+        Some(match *behind? {
+            Reader::Consumer(index) => format!("consumer {}", spec.consumers[index].name),
+            Reader::Mirror(id) => format!("mirror {}", spec.lag.mirrors[id.reader].name),
+            Reader::Share(id) => format!("share group {}", spec.lag.share_groups[id.reader].name),
+        })
+    }
+
+    /// Returns the lag of a mirror's partition by the rule with this index, beside its backlog.
+    pub(crate) fn sample_mirror<'a>(
+        &self,
+        view: &View<'_>,
+        id: ReaderPartition,
+        name: &'a str,
+        state: MirrorSample<'_>,
+        rule: usize,
+        at: SimTime,
+    ) -> LagSample<'a> {
+        self.lags.mirrors[id.reader].records[id.index].sample(view, name, state, rule, at)
+    }
+
+    /// Returns the reported lag of a share group's partition, beside its backlog.
+    pub(crate) fn sample_share<'a>(
+        &self,
+        view: &View<'_>,
+        id: ReaderPartition,
+        name: &'a str,
+        state: ShareView<'a>,
+        at: SimTime,
+    ) -> LagSample<'a> {
+        self.lags.share_groups[id.reader].records[id.index].sample(view, name, state, at)
+    }
+
+    /// Emits one rule's total for a reader, and its samples of single partitions if those are due.
+    pub(crate) fn emit_lags(
+        &mut self,
+        at: SimTime,
+        samples: &[LagSample<'_>],
+        observer: &mut dyn Observer,
+    ) {
+        let lags = &mut self.lags;
+        let is_due = at - lags.emitted_at >= lags.partition_interval
+            || [lags.emitted_at, lags.last_sample].contains(&at);
+        if samples.len() > 1 && is_due {
+            lags.emitted_at = at;
+            for sample in samples {
+                observer.emit(at, event::Event::Lag(sample));
+            }
+        }
+        observer.emit(at, event::Event::Lag(&LagSample::total(samples)));
+    }
+
+    /// Completes the summary of mirrors and share groups: their extremes, and the partitions
+    /// that have records but no mirror, although another partition of their topic has one.
+    pub(crate) fn summarise_lags(&mut self, spec: &ClusterSpec, view: &View<'_>) {
+        let (lags, summary) = (&self.lags, &mut self.stats.lag);
+        let mut store = |name: &str, extremes: &Extremes| {
+            if let Some(reader) = summary.readers.get_mut(name) {
+                extremes.copy_to(reader);
+            }
+        };
+        for (mirror, it) in spec.lag.mirrors.iter().zip(&lags.mirrors) {
+            store(&mirror.name, &it.extremes);
+        }
+        for (group, it) in spec.lag.share_groups.iter().zip(&lags.share_groups) {
+            store(&group.name, &it.extremes);
+        }
+        let copies = spec.lag.mirrors.iter().flat_map(|it| &it.partitions);
+        let topics = BTreeSet::from_iter(copies.map(|&((topic, _), _)| topic));
+        for partition in topics
+            .into_iter()
+            .flat_map(|it| spec.partitions_of(it))
+            .map(PartitionIndex)
+        {
+            let end = view.committed(partition).end;
+            if end > 0
+                && !lags.readers[partition]
+                    .iter()
+                    .any(|it| matches!(it, Reader::Mirror(_)))
+            {
+                summary.unread.insert(partition.index(), end);
+            }
+        }
+    }
+}

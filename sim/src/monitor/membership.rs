@@ -1,0 +1,380 @@
+//! The guarantees of KAFKA-4485 in a run: `stays-in-isr` and `g1`, with the premises of `isrlab check isr`.
+//!
+//! A follower *keeps up* while the leader processes one of its fetches at least twice per lag time
+//! (`replica.lag.time.max.ms`), and each fetch continues the previous one and reads to the log end. So no follower
+//! keeps up with a leader that is slow or paused.
+//!
+//! The leader is *established* for such a follower once one of those fetches has started at the log end, or once they
+//! span a whole lag time. Before that, the leader may still remove the follower for its past. The first fetch from
+//! a new leader is never enough; the model has the probe `new-leader` for that time.
+
+use super::{Monitor, Reporter};
+use crate::engine::SimTime;
+use crate::event::{Cause, Evaluation};
+use crate::properties::{Property, Subject};
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::membership::CaughtUpRule;
+use crate::protocol::node::{Event, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+
+type Leader = PartitionLeader<REPLICAS_MAX>;
+
+/// Consecutive fetches with which a follower has kept up. Times are on the leader's clock.
+#[derive(Clone, Copy, Debug)]
+struct Streak {
+    established_at: TimeMs,
+    last_fetch: TimeMs,
+    /// The leader's log end offset at the last fetch.
+    log_end: Offset,
+    /// The last fetch started at the log end.
+    is_idle: bool,
+}
+
+impl Streak {
+    /// Whether the next fetch is not overdue. `known` is the leader's state of the follower.
+    fn lasts(&self, known: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
+        // Further fetches of an idle partition have no events. They only renew the caught-up time.
+        let last_fetch = if self.is_idle {
+            self.last_fetch.max(known.last_caught_up)
+        } else {
+            self.last_fetch
+        };
+        now - last_fetch <= lag_time / 2
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Follower {
+    /// Its highest fetch offset. As in the model, `g1` assumes that disks keep their records.
+    offset: Offset,
+    /// When the high watermark last passed `offset`.
+    passed_at: TimeMs,
+    /// When a fetch last started at the log end; 0 if none has.
+    at_log_end: TimeMs,
+    streak: Option<Streak>,
+    /// It was outside the ISR when the epoch began, and has not fetched since. So `offset` says nothing. A late
+    /// proposal from before the leader's restart can still add it.
+    is_unknown: bool,
+}
+
+impl Follower {
+    /// Records a fetch that has read `offsets` from a log that ends at `log_end`.
+    #[inline]
+    fn on_fetch(
+        &mut self,
+        offsets: std::ops::Range<Offset>,
+        log_end: Offset,
+        known: &FollowerState,
+        now: TimeMs,
+        lag_time: TimeMs,
+    ) {
+        let is_idle = offsets.start >= log_end;
+        if is_idle {
+            self.at_log_end = now;
+        }
+        let established_at = match self.streak {
+            // A rule may compare a fetch with the previous one, which a new leader lacks.
+            _ if is_idle && known.log_end_offset >= 0 => now,
+            Some(it) if offsets.start >= it.log_end && it.lasts(known, now, lag_time) => {
+                it.established_at
+            }
+            _ => now + lag_time,
+        };
+        self.offset = self.offset.max(offsets.start);
+        self.is_unknown = false;
+        self.streak = (offsets.end >= log_end).then_some(Streak {
+            established_at,
+            last_fetch: now,
+            log_end,
+            is_idle,
+        });
+    }
+
+    /// The premise of `stays-in-isr`.
+    fn must_stay(&self, known: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
+        self.streak
+            .is_some_and(|it| it.established_at <= now && it.lasts(known, now, lag_time))
+    }
+}
+
+/// The followers of a partition's latest leader. The fetches that a former leader serves do not count.
+#[derive(Clone, Debug, Default)]
+#[repr(C)]
+pub(super) struct Membership {
+    leader: ReplicaSlot,
+    /// By slot.
+    followers: [Follower; REPLICAS_MAX],
+    /// When the broker began to lead without a break.
+    since: TimeMs,
+    /// The members that the current ISR check must keep.
+    must_stay: ReplicaSet,
+    /// Why a member last got below the high watermark.
+    cause: Option<Cause>,
+}
+
+impl Membership {
+    /// Starts a leader epoch. As in the model, its members have the committed records.
+    pub(super) fn new(leader: &Leader, now: SimTime) -> Self {
+        let follower = |slot| {
+            let committed = if leader.isr().contains(slot) {
+                leader.high_watermark()
+            } else {
+                0
+            };
+            Follower {
+                offset: leader.follower(slot).log_end_offset.max(committed),
+                passed_at: clock_ms(now),
+                is_unknown: !leader.isr().contains(slot),
+                ..Follower::default()
+            }
+        };
+        Membership {
+            leader: leader.slot(),
+            since: clock_ms(now),
+            followers: std::array::from_fn(follower),
+            ..Membership::default()
+        }
+    }
+
+    /// Starts another epoch of the same leader. It stays established for its members.
+    pub(super) fn reelected(&self, leader: &Leader, now: SimTime) -> Self {
+        let mut next = Membership {
+            since: self.since,
+            ..Membership::new(leader, now)
+        };
+        for slot in leader.isr().iter() {
+            next.followers[slot].streak = self.followers[slot].streak;
+            next.followers[slot].at_log_end = self.followers[slot].at_log_end;
+        }
+        next
+    }
+
+    /// Starts a run. Its first leader is established for each follower that has just fetched at the log end.
+    pub(super) fn initial(leader: &Leader) -> Self {
+        let mut membership = Membership::new(leader, SimTime::ZERO);
+        let (now, log_end) = (clock_ms(SimTime::ZERO), leader.log_end_offset());
+        for (follower, known) in membership.followers.iter_mut().zip(leader.followers()) {
+            if (known.log_end_offset, known.last_caught_up) == (log_end, now) {
+                follower.streak = Some(Streak {
+                    established_at: now,
+                    last_fetch: now,
+                    log_end,
+                    is_idle: true,
+                });
+            }
+        }
+        membership
+    }
+
+    /// A violation of `g1` begins as one of `high-watermark-within-isr`, and has the same cause.
+    pub(super) fn on_violation(&mut self, property: Property, cause: Cause) {
+        if property == Property::HighWatermarkWithinIsr {
+            self.cause = Some(cause);
+        }
+    }
+
+    #[inline]
+    fn on_high_watermark(&mut self, leader: &Leader, from: Offset, now: SimTime) {
+        for slot in leader.follower_slots() {
+            let follower = &mut self.followers[slot];
+            if (from..leader.high_watermark()).contains(&follower.offset) {
+                follower.passed_at = clock_ms(now);
+            }
+        }
+    }
+}
+
+/// Returns the followers in the ISR that no proposal removes.
+fn staying(leader: &Leader) -> ReplicaSet {
+    let members = leader
+        .isr()
+        .intersection(leader.proposed_isr().unwrap_or(leader.isr()));
+    leader
+        .follower_slots()
+        .filter(|&slot| members.contains(slot))
+        .collect()
+}
+
+impl Monitor {
+    /// Follows the fetches and ISR checks of each partition's latest leader.
+    #[inline(always)]
+    pub(super) fn check_membership(&mut self, event: &Event<'_>, out: &mut Reporter<'_>) {
+        match *event {
+            Event::FetchRead {
+                partition,
+                state,
+                slot,
+                records,
+                log,
+                ref before,
+                was_in_isr,
+                is_unchanged: false,
+            } if self.is_latest(partition, state) => {
+                if was_in_isr {
+                    self.check_g1(partition, slot, log.high_watermark, out);
+                }
+                let offset = state.follower(slot).log_end_offset;
+                self.partitions[partition].membership.followers[slot].on_fetch(
+                    offset..offset + records,
+                    log.log_end_offset,
+                    before,
+                    clock_ms(out.now),
+                    out.config.leader.lag.time_max,
+                );
+            }
+            Event::HighWatermark { replica, from }
+                if self.is_latest(replica.partition(), replica.state()) =>
+            {
+                self.partitions[replica.partition()]
+                    .membership
+                    .on_high_watermark(replica.state(), from, out.now);
+            }
+            Event::LagTimedOut(replica, slot)
+                if self.is_latest(replica.partition(), replica.state()) =>
+            {
+                self.partitions[replica.partition()].membership.followers[slot].streak = None;
+            }
+            Event::IsrChecking { replica, .. }
+                if self.is_latest(replica.partition(), replica.state()) =>
+            {
+                self.check_members(replica, out);
+            }
+            Event::IsrChecked(replica) => self.check_removals(replica, out),
+            _ => {}
+        }
+    }
+
+    #[inline(always)]
+    fn is_latest(&self, partition: PartitionIndex, leader: &Leader) -> bool {
+        self.partitions[partition].membership.leader == leader.slot()
+    }
+
+    /// Checks a member before each event that can end a violation: its fetch, and an ISR check.
+    #[inline(always)]
+    fn check_g1(
+        &mut self,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        high_watermark: Offset,
+        out: &mut Reporter<'_>,
+    ) {
+        let membership = &self.partitions[partition].membership;
+        let Follower {
+            offset,
+            passed_at,
+            is_unknown,
+            ..
+        } = membership.followers[slot];
+        if is_unknown || high_watermark == 0 {
+            return;
+        }
+        if offset < high_watermark && clock_ms(out.now) - passed_at > out.config.leader.lag.time_max
+        {
+            let violated = Evaluation::Violated(membership.cause.unwrap_or(Cause::Unknown));
+            self.record(partition, Property::G1, violated, out.now, out.observer);
+        } else {
+            self.record(
+                partition,
+                Property::G1,
+                Evaluation::Held,
+                out.now,
+                out.observer,
+            );
+        }
+    }
+
+    /// Before an ISR check: checks `g1`, and notes the members that must stay.
+    #[inline(never)]
+    fn check_members(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
+        let (partition, leader) = (replica.partition(), replica.state());
+        for slot in leader
+            .follower_slots()
+            .filter(|&slot| leader.isr().contains(slot))
+        {
+            self.check_g1(partition, slot, leader.high_watermark(), out);
+        }
+        if Property::StaysInIsr.applies(&Subject::of(&out.config.profile)) {
+            let (now, lag_time) = (clock_ms(out.now), out.config.leader.lag.time_max);
+            let membership = &mut self.partitions[partition].membership;
+            let must_stay = |&slot: &ReplicaSlot| {
+                membership.followers[slot].must_stay(leader.follower(slot), now, lag_time)
+            };
+            membership.must_stay = staying(leader).iter().filter(must_stay).collect();
+        }
+    }
+
+    /// After an ISR check: checks `stays-in-isr`.
+    #[inline(never)]
+    fn check_removals(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
+        let (partition, leader) = (replica.partition(), replica.state());
+        let settings = &out.config.leader;
+        let staying = staying(leader);
+        let may_have_old_rule = settings.rules.caught_up == CaughtUpRule::AtLogEnd
+            || out.config.profile.custom.is_some();
+        for slot in std::mem::take(&mut self.partitions[partition].membership.must_stay).iter() {
+            // For a lag time, no fetch has started at the log end, and no other has counted. That is no guess, so
+            // the run need not be repeated with the fix.
+            let at_log_end = self.partitions[partition].membership.followers[slot].at_log_end;
+            let age = clock_ms(out.now) - at_log_end.max(leader.follower(slot).last_caught_up);
+            let evaluation = if staying.contains(slot) {
+                // Nobody can time out in the leader's first lag time, so a check in that time proves nothing.
+                if clock_ms(out.now) - self.partitions[partition].membership.since
+                    <= settings.lag.time_max
+                {
+                    continue;
+                }
+                Evaluation::Held
+            } else if may_have_old_rule && age > settings.lag.time_max {
+                Evaluation::Violated(Cause::MovingLogEnd)
+            } else {
+                Evaluation::Violated(Cause::Unknown)
+            };
+            self.record(
+                partition,
+                Property::StaysInIsr,
+                evaluation,
+                out.now,
+                out.observer,
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each fetch has its time, its first and its end offset, and the log end offset. The lag time is 10.
+    fn must_stay(fetches: &[[i64; 4]], now: i64) -> bool {
+        let (mut follower, mut known) = (Follower::default(), FollowerState::UNKNOWN);
+        for &[at, start, end, log_end] in fetches {
+            follower.on_fetch(start..end, log_end, &known, TimeMs(at), TimeMs(10));
+            known.log_end_offset = start;
+        }
+        follower.must_stay(&known, TimeMs(now), TimeMs(10))
+    }
+
+    #[test]
+    fn a_follower_keeps_up_if_it_reads_everything_twice_per_lag_time() {
+        let idle = [0, 3, 3, 3];
+        assert!(!must_stay(&[idle], 1), "a new leader");
+        assert!(must_stay(&[idle, idle, [5, 3, 7, 7]], 10));
+        assert!(
+            !must_stay(&[idle, idle, [5, 3, 7, 7]], 11),
+            "the next fetch is overdue"
+        );
+        assert!(!must_stay(&[idle, idle, [6, 3, 7, 7]], 10), "a late fetch");
+        assert!(
+            !must_stay(&[idle, idle, [5, 3, 6, 7]], 10),
+            "a partial read"
+        );
+        assert!(!must_stay(&[idle, idle, [5, 2, 7, 7]], 10), "a lost record");
+    }
+
+    #[test]
+    fn without_a_fetch_at_the_log_end_it_must_keep_up_for_a_lag_time_first() {
+        let fetches = [[0, 0, 3, 3], [5, 3, 7, 7]];
+        assert!(!must_stay(&fetches, 9));
+        assert!(must_stay(&fetches, 10));
+    }
+}

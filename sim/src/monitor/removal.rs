@@ -1,0 +1,188 @@
+//! The property `leaves-in-time`: an ISR check removes each follower that has lacked a record for longer than
+//! `replica.lag.time.max.ms` (KIP-16; the comment of `Partition.getOutOfSyncReplicas`).
+//!
+//! It uses only the times of appends and the offsets of fetches, not the leader's caught-up times.
+
+use super::Monitor;
+use crate::engine::SimTime;
+use crate::event::{Evaluation, Observer};
+use crate::properties::{Property, Subject};
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::profile::Defect;
+use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+
+type Leader = PartitionLeader<REPLICAS_MAX>;
+
+/// The progress of the followers of a partition's latest leader. Appends and fetches use the same cache line.
+///
+/// A former leader can still append and serve fetches. Those do not count.
+#[derive(Clone, Debug, Default)]
+#[repr(C)]
+pub(super) struct Progress {
+    leader: ReplicaSlot,
+    /// The time of the last append, or the start of the epoch if that is later.
+    appended_at: SimTime,
+    /// By slot: the highest fetch offset. A follower that loses records gets the usual time to fetch them again.
+    fetched: [Offset; REPLICAS_MAX],
+    /// The log end offsets at recent checks, and when the log reached them. Three are enough for two checks per
+    /// lag time. With more checks, a violation is noticed later.
+    ends: [Option<(Offset, TimeMs)>; 3],
+    /// The records below this offset are older than the lag time.
+    overdue_end: Offset,
+    /// The followers that the current check must remove.
+    due: ReplicaSet,
+    /// Why the current check cannot remove them.
+    excuse: Option<&'static str>,
+}
+
+impl Progress {
+    /// Starts a leader epoch, in which every follower gets the full lag time.
+    pub(crate) fn new(leader: &Leader, now: SimTime) -> Self {
+        Progress {
+            leader: leader.slot(),
+            appended_at: now,
+            fetched: leader.followers().map(|it| it.log_end_offset.max(0)),
+            ..Progress::default()
+        }
+    }
+
+    #[inline]
+    pub(crate) fn on_append(&mut self, leader: ReplicaSlot, now: SimTime) {
+        if leader == self.leader {
+            self.appended_at = now;
+        }
+    }
+
+    #[inline]
+    pub(crate) fn on_fetch(&mut self, leader: ReplicaSlot, follower: ReplicaSlot, offset: Offset) {
+        if leader == self.leader {
+            self.fetched[follower] = self.fetched[follower].max(offset);
+        }
+    }
+
+    /// Returns the ISR members that have lacked a record for more than `lag_max` ms. Call it at each check.
+    fn overdue(&mut self, leader: &Leader, now: SimTime, lag_max: TimeMs) -> ReplicaSet {
+        if let Some(free) = self.ends.iter_mut().find(|end| end.is_none()) {
+            *free = Some((leader.log_end_offset(), clock_ms(self.appended_at)));
+        }
+        for end in &mut self.ends {
+            if let Some((offset, _)) = end.take_if(|(_, at)| clock_ms(now) - *at > lag_max) {
+                self.overdue_end = self.overdue_end.max(offset);
+            }
+        }
+        leader
+            .follower_slots()
+            .filter(|&slot| leader.isr().contains(slot) && self.fetched[slot] < self.overdue_end)
+            .collect()
+    }
+}
+
+impl Monitor {
+    /// Excuses the current check, because ZooKeeper has refused its change.
+    pub(super) fn excuse_refused_removal(&mut self, partition: PartitionIndex) {
+        self.partitions[partition].progress.excuse =
+            Some("not promised when ZooKeeper refuses the change");
+    }
+
+    /// Notes the followers that a broker's ISR check must remove. Returns whether there are any.
+    pub(crate) fn before_isr_check(
+        &mut self,
+        replicas: &[Replica],
+        config: &Config,
+        now: SimTime,
+    ) -> bool {
+        if !Property::LeavesInTime.applies(&Subject::of(&config.profile)) {
+            return false;
+        }
+        let is_removing = |it: &Replica| !it.state().isr().is_subset_of(it.state().replicas());
+        let may_fail =
+            config.profile.defects.contains(Defect::Kafka9672) && replicas.iter().any(is_removing);
+        let mut is_any_due = false;
+        for replica in replicas {
+            let (state, partition) = (replica.state(), replica.partition());
+            let progress = &mut self.partitions[partition].progress;
+            if state.is_leading() && progress.leader == state.slot() {
+                progress.due = progress.overdue(state, now, config.leader.lag.time_max);
+                is_any_due |= !progress.due.is_empty();
+                // A leader has only one proposal at a time.
+                progress.excuse = if state.proposed_isr().is_some() {
+                    Some("not promised while an ISR change is pending")
+                } else {
+                    may_fail.then_some("not promised during a reassignment with KAFKA-9672")
+                };
+            }
+        }
+        is_any_due
+    }
+
+    /// Checks that the broker has removed those followers, or has asked the controller to.
+    pub(crate) fn after_isr_check(
+        &mut self,
+        broker: &Broker,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let blocked = broker
+            .waits_for_zookeeper()
+            .then_some("not promised while ZooKeeper blocks the leader");
+        for replica in broker.replicas() {
+            let (state, partition) = (replica.state(), replica.partition());
+            let progress = &mut self.partitions[partition].progress;
+            let due = std::mem::take(&mut progress.due);
+            if due.is_empty() {
+                continue;
+            }
+            let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
+            let evaluation = match progress.excuse.or(blocked) {
+                Some(reason) if !kept.is_empty() => Evaluation::NotPromised(reason),
+                _ => kept.is_empty().into(),
+            };
+            self.record(partition, Property::LeavesInTime, evaluation, now, observer);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::LogOffsets;
+
+    /// The leader appends a record in the middle of each second, and checks every 5 s. Returns the second at
+    /// which the follower is overdue with a lag time of 10 s.
+    fn overdue_at(fetch_offset: fn(Offset) -> Offset) -> Option<Offset> {
+        let leader = |log_end_offset| {
+            let log = LogOffsets {
+                log_end_offset,
+                high_watermark: 0,
+            };
+            Leader::restored(2, 0, log, 0, ReplicaSet::first(2))
+        };
+        let mut progress = Progress::new(&leader(0), SimTime::ZERO);
+        (1..100).find(|&second| {
+            let now = SimTime::from_secs(second as u64);
+            progress.on_append(0, SimTime::from_millis(now.as_millis() - 500));
+            progress.on_fetch(0, 1, fetch_offset(second));
+            // The follower keeps up with a former leader.
+            progress.on_append(2, now);
+            progress.on_fetch(2, 1, second);
+            second % 5 == 0
+                && !progress
+                    .overdue(&leader(second), now, TimeMs(10_000))
+                    .is_empty()
+        })
+    }
+
+    #[test]
+    fn stalled_and_slow_followers_are_overdue_at_the_first_check_after_the_lag_time() {
+        assert_eq!(overdue_at(|end| end.min(19)), Some(30));
+        assert_eq!(overdue_at(|end| end.min(20)), Some(35));
+        assert_eq!(overdue_at(|end| end - 11), Some(15));
+        assert_eq!(overdue_at(|end| end - 10), None);
+    }
+
+    #[test]
+    fn a_follower_that_loses_its_log_gets_the_full_lag_time() {
+        assert_eq!(overdue_at(|end| if end > 20 { 0 } else { end }), Some(35));
+    }
+}

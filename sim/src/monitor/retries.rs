@@ -1,0 +1,161 @@
+//! The property `retry-is-recognised`: a leader neither appends nor refuses as out of order a retry of one of a
+//! producer's last five batches (`ProducerStateEntry.findDuplicateBatch`).
+//!
+//! It keeps its own list of appends, and does not read the leader's sequence numbers.
+
+use crate::properties::{Property, Subject};
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::node::ProduceBatch;
+use crate::protocol::{Offset, TermId};
+use crate::spec::ClusterSpec;
+
+/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+const BATCHES_KEPT: usize = 5;
+
+/// A batch that a leader has appended.
+#[derive(Clone, Copy, Debug)]
+struct Append {
+    sequence: u32,
+    /// The term and the offset of its last record.
+    term: TermId,
+    offset: Offset,
+}
+
+/// The latest appends by any leader in the current producer epoch. A log that has one of them has it among its
+/// last five.
+#[derive(Clone, Copy, Debug)]
+struct Latest {
+    /// The number of appends in the epoch. Each overwrites the oldest entry.
+    count: usize,
+    appends: [Append; BATCHES_KEPT],
+}
+
+impl Latest {
+    const EMPTY: Self = Latest {
+        count: 0,
+        appends: [Append {
+            sequence: 0,
+            term: TermId::EMPTY,
+            offset: 0,
+        }; BATCHES_KEPT],
+    };
+}
+
+/// Identifies one attempt to send a batch.
+type Attempt = (u32, PartitionIndex, u64, u16);
+
+fn attempt(batch: &ProduceBatch) -> Attempt {
+    (
+        batch.producer,
+        batch.partition,
+        batch.first_record,
+        batch.attempts,
+    )
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Retries {
+    /// By producer: its first partition, and the appends to each. Empty if the property is not promised.
+    producers: Vec<(u32, Vec<Latest>)>,
+    /// The latest retry, if its leader must recognise it.
+    duplicate: Option<Attempt>,
+}
+
+impl Retries {
+    pub(crate) fn new(spec: &ClusterSpec) -> Self {
+        let producers = (0..).zip(&spec.producers).map(|(id, producer)| {
+            let partitions = spec.partitions_written_by(id);
+            let is_promised = producer.settings.enable_idempotence
+                && Property::RetryIsRecognised.applies(&Subject::of(&spec.profile));
+            let count = if is_promised { partitions.len() } else { 0 };
+            (partitions.start, vec![Latest::EMPTY; count])
+        });
+        Retries {
+            producers: producers.collect(),
+            duplicate: None,
+        }
+    }
+
+    fn latest(&mut self, batch: &ProduceBatch) -> Option<&mut Latest> {
+        let (first, partitions) = &mut self.producers[batch.producer as usize];
+        partitions.get_mut((batch.partition.0 - *first) as usize)
+    }
+
+    /// Records an append whose last record has this term and offset.
+    #[inline]
+    pub(crate) fn on_append(&mut self, batch: &ProduceBatch, term: TermId, offset: Offset) {
+        if let Some(sequence) = batch.sequence
+            && let Some(latest) = self.latest(batch)
+        {
+            if batch.is_first_of_epoch {
+                latest.count = 0;
+            }
+            latest.appends[latest.count % BATCHES_KEPT] = Append {
+                sequence,
+                term,
+                offset,
+            };
+            latest.count += 1;
+        }
+    }
+
+    /// Records that a leader handles a retry. `is_in_log` tests whether it has a record.
+    pub(crate) fn on_retry(
+        &mut self,
+        batch: &ProduceBatch,
+        is_in_log: impl Fn(TermId, Offset) -> bool,
+    ) {
+        let latest = self.latest(batch).into_iter();
+        let mut appends = latest.flat_map(|it| it.appends.iter().take(it.count));
+        let is_stored =
+            appends.any(|it| Some(it.sequence) == batch.sequence && is_in_log(it.term, it.offset));
+        self.duplicate = is_stored.then(|| attempt(batch));
+    }
+
+    /// Whether the leader that handles this batch must recognise it.
+    #[inline]
+    pub(crate) fn is_duplicate(&self, batch: &ProduceBatch) -> bool {
+        self.duplicate == Some(attempt(batch))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::SimTime;
+    use crate::protocol::Acks;
+
+    /// Appends seven batches of one record. Returns those that a log with this end offset must recognise.
+    fn duplicates(end: Offset, first_of_epoch: u32) -> Vec<u32> {
+        let batch = |number| ProduceBatch {
+            producer: 0,
+            partition: PartitionIndex(3),
+            records: 1,
+            bytes: 1,
+            acks: Acks::All,
+            sequence: Some(number),
+            is_first_of_epoch: number == first_of_epoch,
+            is_merged: false,
+            first_record: number.into(),
+            created: SimTime::ZERO,
+            attempts: 1,
+            error: None,
+        };
+        let mut retries = Retries {
+            producers: vec![(3, vec![Latest::EMPTY])],
+            duplicate: None,
+        };
+        (0..7).for_each(|number| retries.on_append(&batch(number), TermId::EMPTY, number.into()));
+        Vec::from_iter((0..8).filter(|&number| {
+            retries.on_retry(&batch(number), |_, offset| offset < end);
+            retries.is_duplicate(&batch(number))
+        }))
+    }
+
+    #[test]
+    fn the_last_five_batches_count_if_the_log_has_them_and_their_epoch_is_current() {
+        assert_eq!(duplicates(7, 0), [2, 3, 4, 5, 6]);
+        assert_eq!(duplicates(4, 0), [2, 3]);
+        assert_eq!(duplicates(7, 5), [5, 6]);
+    }
+}

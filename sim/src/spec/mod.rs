@@ -1,0 +1,736 @@
+//! The specification of a cluster: plain data with every default filled in.
+//!
+//! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
+//!
+//! A term is a period in which one broker leads a partition. An arrival is a group of records that
+//! an application passes to its producer at one time.
+
+mod capacity;
+pub mod clock;
+mod fault;
+pub mod invariant;
+mod lag;
+mod phases;
+mod storage;
+mod validate;
+
+use serde::Serialize;
+
+pub use capacity::*;
+pub use fault::*;
+pub use lag::*;
+pub use phases::TimerPhases;
+pub use storage::{Retention, StorageSpec};
+pub use validate::SpecError;
+
+use crate::engine::{Distribution, SimDuration, SimTime};
+use crate::event::Stream;
+use crate::properties::Subject;
+use crate::protocol::client::{ProducerSettings, Stickiness};
+use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
+use crate::protocol::profile::ClientProfile;
+pub use crate::protocol::quota::ThrottleSide;
+pub use crate::protocol::settings::ReplicationSettings;
+use crate::protocol::timestamp::TimestampPolicy;
+use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
+use crate::spec::clock::{ClockSpec, TimestampUnit};
+use crate::spec::invariant::Invariant;
+
+/// No run settles for longer than this.
+pub const SETTLING_MAX: SimDuration = SimDuration::from_secs(3_600);
+
+/// The input of a run, except for the seed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClusterSpec {
+    /// The rules and defaults that all brokers use: those of a Kafka version or of one
+    /// ISR profile.
+    pub profile: Profile,
+    /// The brokers' settings, the same on all of them.
+    pub replication: ReplicationSettings,
+    /// The length of the load in virtual time. The run then settles.
+    pub duration: SimDuration,
+    /// A record is late, and its partition has an outage, if it waits for longer than this plus `linger.ms`.
+    pub outage_threshold: SimDuration,
+    /// The brokers; ids are unique.
+    pub brokers: Vec<BrokerSpec>,
+    /// Whether the seed moves the periodic timers.
+    pub timer_phases: TimerPhases,
+    /// The topics; names are unique.
+    pub topics: Vec<TopicSpec>,
+    /// The producers; names are unique.
+    pub producers: Vec<ProducerSpec>,
+    /// The consumers; their names are unique among all clients.
+    pub consumers: Vec<ConsumerSpec>,
+    /// The links from followers and clients to brokers.
+    pub links: LinksSpec,
+    /// Events identify a fault by its index here.
+    pub faults: Vec<FaultSpec>,
+    /// Mirrors and share groups.
+    pub lag: LagSpec,
+    /// The link between each broker and the controller.
+    pub controller_link: LinkSpec,
+    /// Evaluates the properties of the model checks at each sampling time.
+    pub checks_properties: bool,
+    /// The user's own invariants. Checking them does not change the run.
+    pub invariants: Vec<Invariant>,
+}
+
+/// Kafka's clients and Connect use the largest `int` for no timeout.
+fn is_finite(timeout: &SimDuration) -> bool {
+    timeout.as_millis() < i32::MAX as u64
+}
+
+impl ClusterSpec {
+    /// Returns the topic and the number of each partition, in the order of their indices.
+    pub(crate) fn all_partitions(&self) -> impl Iterator<Item = (&TopicSpec, usize)> {
+        self.topics
+            .iter()
+            .flat_map(|topic| (0..topic.partitions.len()).map(move |number| (topic, number)))
+    }
+
+    /// Returns the names of the consumers and share groups, as links and faults use them.
+    pub fn reader_names(&self) -> impl Iterator<Item = &String> {
+        let groups = self.lag.share_groups.iter().map(|it| &it.name);
+        self.consumers.iter().map(|it| &it.name).chain(groups)
+    }
+
+    /// Returns the time without faults after which every partition must have recovered: twice the
+    /// longest timeout.
+    pub fn quiet_time(&self) -> SimDuration {
+        let request_timeouts = self
+            .producers
+            .iter()
+            .map(|producer| producer.settings.request_timeout)
+            .filter(is_finite);
+        // A delay that began during a fault outlasts it.
+        let delays = self.faults.iter().filter_map(|fault| match fault.kind {
+            FaultKind::SlowDisk | FaultKind::LinkDelay => Some(fault.extra),
+            _ => None,
+        });
+        let timeouts = [
+            self.replication.session_timeout(&self.profile),
+            self.replication.replica_lag_time_max,
+            self.replication.fetch_timeout(),
+            self.failover_time(),
+        ];
+        let longest = request_timeouts.chain(delays).chain(timeouts).max();
+        let lag_ms = TimeMs::from(self.replication.replica_lag_time_max);
+        let join_delay_ms = self
+            .profile
+            .custom_rule()
+            .map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
+        let join_delay = join_delay_ms.to_duration();
+        longest.unwrap_or_default().max(join_delay) * 2
+    }
+
+    /// Returns the last time at which a record is offered or a fault begins.
+    pub fn end_of_load(&self) -> SimTime {
+        SimTime::ZERO + self.duration
+    }
+
+    /// Returns the longest time for which a run settles: the [quiet time](Self::quiet_time), plus
+    /// the time after which every producer has given up a record, and every share group has
+    /// used up its deliveries. It is at most an hour.
+    pub fn settling_limit(&self) -> SimDuration {
+        let patience = self.producers.iter().map(|producer| {
+            let settings = &producer.settings;
+            let waits = [
+                settings.max_block,
+                settings.linger,
+                settings.delivery_timeout,
+            ];
+            waits.into_iter().filter(is_finite).sum::<SimDuration>()
+        });
+        let locks = self.lag.share_groups.iter().map(|group| {
+            let lock_ms = group.settings.record_lock_duration_ms.as_millis() as u64;
+            SimDuration::from_millis(lock_ms) * u64::from(group.settings.delivery_count_limit)
+        });
+        let limit = self.quiet_time() + patience.chain(locks).max().unwrap_or_default();
+        limit.min(SETTLING_MAX)
+    }
+
+    /// Returns the facts that decide which properties apply to its runs.
+    pub fn subject(&self) -> Subject<'_> {
+        Subject {
+            profile: &self.profile,
+            has_reassignment: self
+                .faults
+                .iter()
+                .any(|it| it.kind == FaultKind::Reassignment),
+            has_mirror: !self.lag.mirrors.is_empty(),
+            has_share_group: !self.lag.share_groups.is_empty(),
+            has_timestamps: self.topics.iter().any(|it| it.timestamps.is_some()),
+        }
+    }
+
+    /// Returns about how long the controller and a broker need to change all its partitions.
+    fn failover_time(&self) -> SimDuration {
+        let settings = &self.replication;
+        let count = self.all_partitions().count();
+        let mut each = settings.metadata_partition_time;
+        if let ControllerRules::ZooKeeper(rules) = self.profile.controller {
+            each += rules.election_time(settings.controller_partition_time, count);
+        }
+        let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
+        let replicas: usize = partitions.map(|it| it.replicas.len()).sum();
+        let handovers = self
+            .brokers
+            .iter()
+            .map(|it| it.handover(settings).likely_max());
+        each * replicas.div_ceil(self.brokers.len().max(1)) as u64
+            + settings.metadata_time
+            + handovers.max().unwrap_or_default()
+    }
+
+    /// Returns the `min.insync.replicas` of each partition at the start, capped by its number of replicas.
+    pub fn effective_min_isrs(&self) -> impl Iterator<Item = usize> {
+        let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.map(|partition| {
+            let setting = partition
+                .min_insync_replicas
+                .unwrap_or(self.replication.min_insync_replicas);
+            partition.replicas.len().min(setting as usize)
+        })
+    }
+
+    /// Broker ids of all replicas that a partition has at some time of the run.
+    ///
+    /// # Panics
+    /// If the partition does not exist.
+    pub fn replicas_ever(&self, target: PartitionRef) -> Vec<i32> {
+        replicas_ever(
+            &self.topics[target.0].partitions[target.1],
+            &self.faults,
+            target,
+        )
+    }
+
+    /// The indices of a topic's partitions, counted across all topics.
+    pub(crate) fn partitions_of(&self, topic: usize) -> std::ops::Range<u32> {
+        let first: usize = self.topics[..topic]
+            .iter()
+            .map(|topic| topic.partitions.len())
+            .sum();
+        first as u32..(first + self.topics[topic].partitions.len()) as u32
+    }
+
+    /// Returns the index of partition `only` of a topic, or else the indices of all its partitions.
+    pub(crate) fn select_partitions(
+        &self,
+        topic: usize,
+        only: Option<usize>,
+    ) -> std::ops::Range<u32> {
+        let all = self.partitions_of(topic);
+        only.map(|number| all.start + number as u32)
+            .map_or(all, |index| index..index + 1)
+    }
+
+    /// Like [`LagSpec::copied_by`], with indices across all topics.
+    pub(crate) fn copied_by(
+        &self,
+        producer: u32,
+    ) -> impl Iterator<Item = (PartitionIndex, Stream)> {
+        self.lag.copied_by(producer).map(move |&(source, target)| {
+            let partition = self.partition_index(target).0;
+            (
+                self.partition_index(source),
+                Stream {
+                    producer,
+                    partition,
+                },
+            )
+        })
+    }
+
+    /// Returns the sources and targets of all mirrors.
+    pub(crate) fn copies(&self) -> impl Iterator<Item = (PartitionIndex, Stream)> {
+        (0..self.producers.len() as u32).flat_map(|producer| self.copied_by(producer))
+    }
+
+    /// Returns each producer with each partition that it writes.
+    pub(crate) fn streams(&self) -> impl Iterator<Item = Stream> {
+        let applications = 0..(self.producers.len() - self.lag.tasks()) as u32;
+        let own = |producer| {
+            (self.partitions_written_by(producer)).map(move |partition| Stream {
+                producer,
+                partition,
+            })
+        };
+        applications
+            .flat_map(own)
+            .chain(self.copies().map(|it| it.1))
+    }
+
+    /// Returns the smallest range with all partitions that a producer writes.
+    pub(crate) fn partitions_written_by(&self, producer: u32) -> std::ops::Range<u32> {
+        let targets = || self.copied_by(producer).map(|(_, target)| target.partition);
+        if let Some((first, last)) = targets().min().zip(targets().max()) {
+            return first..last + 1;
+        }
+        let producer = &self.producers[producer as usize];
+        match producer.partitioner {
+            Partitioner::Partition(number) => self.select_partitions(producer.topic, Some(number)),
+            Partitioner::RoundRobin | Partitioner::Sticky(_) => self.partitions_of(producer.topic),
+        }
+    }
+
+    /// Returns the index of a partition, counted across all topics.
+    ///
+    /// # Panics
+    /// If the topic does not exist.
+    pub fn partition_index(&self, (topic, number): PartitionRef) -> PartitionIndex {
+        PartitionIndex(self.partitions_of(topic).start + number as u32)
+    }
+
+    pub(crate) fn broker_index(&self, id: i32) -> BrokerId {
+        BrokerId(
+            self.brokers
+                .iter()
+                .position(|broker| broker.id == id)
+                .expect("the specification was checked") as u16,
+        )
+    }
+}
+
+/// Returns the broker ids of a partition's initial replicas, followed by those that reassignments
+/// add.
+pub fn replicas_ever(
+    partition: &PartitionSpec,
+    faults: &[FaultSpec],
+    target: PartitionRef,
+) -> Vec<i32> {
+    let mut ids = partition.replicas.clone();
+    let assignments = faults.iter().filter_map(|fault| fault.new_replicas(target));
+    for &id in assignments.flatten() {
+        if !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+    ids
+}
+
+/// One broker: its machine and its timing. Kafka's settings are in [`ClusterSpec::replication`].
+#[derive(Clone, Debug, PartialEq)]
+pub struct BrokerSpec {
+    /// The broker's id; 0 or more.
+    pub id: i32,
+    /// `broker.rack`. Either all brokers have a rack, or none.
+    pub rack: Option<String>,
+    /// The limits of its network card, disk and page cache.
+    pub machine: MachineSpec,
+    /// How long a request handler is busy with one request.
+    pub service_time: Distribution,
+    /// `num.io.threads`: requests handled at the same time; at least 1.
+    pub io_threads: u32,
+    /// When the broker's fetchers send their first fetch.
+    pub first_fetch: SimTime,
+    /// Overrides the time of the first ISR check.
+    pub isr_check_first: Option<SimTime>,
+    /// Fixed times at which this broker's fetches reach their leaders, in ascending order.
+    ///
+    /// A time is skipped if the previous fetch is still in flight. Fetching stops after the last
+    /// time.
+    pub fetch_arrivals: Option<Vec<SimTime>>,
+    /// The clock that it uses for LogAppendTime and to validate CreateTime.
+    pub clock: ClockSpec,
+    /// From the start of its process until it registers and has loaded its logs.
+    pub startup_time: Distribution,
+    /// The extra time to load the logs after an unclean shutdown.
+    pub recovery_time: Distribution,
+    /// How much longer it needs to resign or follow than to lead. `None` follows `metadata.time`.
+    pub handover_time: Option<Distribution>,
+    /// In a controlled shutdown, from its last request to the end of its process.
+    pub shutdown_time: Distribution,
+    /// When it sends its first heartbeat. `None` draws a time within the heartbeat interval.
+    pub heartbeat_phase: Option<SimDuration>,
+    /// Its replicas that the rates of replication throttles apply to.
+    pub throttled_replicas: Vec<ThrottledReplica>,
+}
+
+impl BrokerSpec {
+    pub(crate) fn handover(&self, settings: &ReplicationSettings) -> Distribution {
+        self.handover_time.unwrap_or(Distribution::LogNormal {
+            median: settings.metadata_time / 3,
+            sigma: 0.5,
+        })
+    }
+
+    /// Returns a broker that handles requests instantly and starts fetching at time 0.
+    pub fn new(id: i32) -> Self {
+        BrokerSpec {
+            id,
+            rack: None,
+            machine: MachineSpec::default(),
+            service_time: Distribution::Constant(SimDuration::ZERO),
+            io_threads: 8,
+            first_fetch: SimTime::ZERO,
+            isr_check_first: None,
+            fetch_arrivals: None,
+            clock: ClockSpec::default(),
+            startup_time: Distribution::Constant(SimDuration::from_secs(3)),
+            recovery_time: Distribution::Constant(SimDuration::ZERO),
+            handover_time: None,
+            shutdown_time: Distribution::Constant(SimDuration::ZERO),
+            heartbeat_phase: None,
+            throttled_replicas: Vec::new(),
+        }
+    }
+}
+
+/// One broker's entry in a topic's `leader.` or `follower.replication.throttled.replicas`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ThrottledReplica {
+    /// Whether it limits the broker as a leader or as a follower.
+    pub side: ThrottleSide,
+    /// Index into [`ClusterSpec::topics`].
+    pub topic: usize,
+    /// `None` for all partitions.
+    pub partition: Option<usize>,
+}
+
+/// One topic as it is when the run starts.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TopicSpec {
+    /// Its name, which also decides the fetcher of each partition.
+    pub name: String,
+    /// Its partitions, from 0.
+    pub partitions: Vec<PartitionSpec>,
+    /// How its leaders validate timestamps. With `None`, timestamps are not simulated.
+    pub timestamps: Option<TimestampPolicy>,
+    /// Its records at time 0, and its retention.
+    pub storage: StorageSpec,
+}
+
+/// One partition as it is when the run starts.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionSpec {
+    /// Broker ids of the replicas, the leader first; unique; at most
+    /// [`crate::spec::REPLICAS_MAX`].
+    pub replicas: Vec<i32>,
+    /// What the leader knows of its followers at time 0.
+    pub start: PartitionStart,
+    /// Overrides the broker's `min.insync.replicas`.
+    pub min_insync_replicas: Option<u32>,
+}
+
+pub use crate::protocol::node::REPLICAS_MAX;
+
+/// The state of a partition before its first event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PartitionStart {
+    /// Steady state: every replica is in the ISR, and the leader knows that it is caught up at time
+    /// 0.
+    Established,
+    /// The leader is elected at time 0 with every replica in the ISR. No follower has fetched yet.
+    Elected,
+    /// The leader is elected at time 0, after earlier terms in which it or other brokers led.
+    ElectedAfter(Box<EarlierTerms>),
+}
+
+/// The state that a leader elected at time 0 inherits from earlier terms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EarlierTerms {
+    /// The initial ISR, as slots. The leader has slot 0.
+    pub isr: ReplicaSet,
+    /// The end of its log; the records have one byte each.
+    pub log_end_offset: Offset,
+    /// Its high watermark; at most the log end offset of each ISR member.
+    pub high_watermark: Offset,
+    /// The followers, by slot. The leader's entry is ignored.
+    pub followers: [EarlierFollower; REPLICAS_MAX],
+}
+
+/// The state of one follower when the leader is elected.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EarlierFollower {
+    /// At most the leader's log end offset.
+    pub log_end_offset: Offset,
+    /// How long before time 0 it was last caught up in an earlier term of this leader; whole
+    /// milliseconds.
+    pub caught_up_before: SimDuration,
+    /// The leader's log end offset at the follower's last fetch from it; `None` if unknown.
+    pub fetched_at_log_end: Option<Offset>,
+}
+
+/// One producer, and the application that passes records to it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProducerSpec {
+    /// Its name, which also names its random streams.
+    pub name: String,
+    /// Index into [`ClusterSpec::topics`].
+    pub topic: usize,
+    /// How it spreads records over the topic's partitions.
+    pub partitioner: Partitioner,
+    /// When the application passes records to it.
+    pub arrivals: Arrivals,
+    /// Other producers have the same `arrivals`. Random phases shift each by a part of its interval.
+    pub is_clone: bool,
+    /// The default number of records in one arrival; at least 1.
+    pub records_per_arrival: u32,
+    /// The size of one record including overhead; at least 1.
+    pub record_bytes: u32,
+    /// How many of the application's arrivals each of `arrivals` stands for; 1 in an exact run.
+    pub scale: u32,
+    /// The client's settings, such as `acks` and `linger.ms`.
+    pub settings: ProducerSettings,
+    /// Its rack and its network card.
+    pub host: ClientHost,
+    /// Matters only for topics with a timestamp policy.
+    pub timestamps: ProducerTimestamps,
+}
+
+/// How a producer writes timestamps.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ProducerTimestamps {
+    /// The clock that it uses for CreateTime.
+    pub clock: ClockSpec,
+    /// Any unit but milliseconds models a mistake in the application.
+    pub unit: TimestampUnit,
+    /// The time between the records of a batch. The last record is created with the batch.
+    pub spacing: SimDuration,
+}
+
+impl ProducerSpec {
+    /// Returns a producer with acks=1 and without idempotence that sends each arrival as one
+    /// request. Other settings have Kafka's defaults.
+    pub fn new(name: &str, topic: usize, arrivals: Arrivals) -> Self {
+        ProducerSpec {
+            name: name.to_owned(),
+            topic,
+            partitioner: Partitioner::RoundRobin,
+            arrivals,
+            is_clone: false,
+            records_per_arrival: 1,
+            record_bytes: 100,
+            scale: 1,
+            settings: ProducerSettings {
+                acks: Acks::Leader,
+                enable_idempotence: false,
+                linger: SimDuration::ZERO,
+                arrival_is_request: true,
+                ..ProducerSettings::default()
+            },
+            host: ClientHost::default(),
+            timestamps: ProducerTimestamps::default(),
+        }
+    }
+}
+
+/// One consumer, without a group.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ConsumerSpec {
+    /// Its name, by which links and faults refer to it.
+    pub name: String,
+    /// Index into [`ClusterSpec::topics`].
+    pub topic: usize,
+    /// The only partition that it reads; `None` for all.
+    pub partition: Option<usize>,
+    /// When it sends its first fetch.
+    pub start: SimTime,
+    /// The time that it needs to process one record.
+    pub record_time: SimDuration,
+    /// The client's settings.
+    pub client: ClientProfile,
+    /// Its rack and its network card.
+    pub host: ClientHost,
+}
+
+/// Chooses the partition for each arrival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Partitioner {
+    /// Always this one.
+    Partition(usize),
+    /// Round-robin. It starts at partition 0, or at a random one for a clone with random phases and
+    /// if [`ProducerSpec::scale`] is above 1.
+    RoundRobin,
+    /// One random partition at a time. It can split the records of an arrival.
+    Sticky(Stickiness),
+}
+
+/// When an application passes records to its producer.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Arrivals {
+    /// A fixed interval.
+    Constant {
+        /// The time of the first arrival.
+        first: SimTime,
+        /// Time from one to the next; above 0.
+        interval: SimDuration,
+        /// Arrivals stop before this time.
+        until: Option<SimTime>,
+    },
+    /// A Poisson process.
+    Poisson {
+        /// The first arrival is one random gap after this time.
+        start: SimTime,
+        /// Mean time from one to the next; above 0.
+        mean: SimDuration,
+        /// Arrivals stop before this time.
+        until: Option<SimTime>,
+    },
+    /// A Poisson process with pauses. Arrivals during a pause are delayed until it ends.
+    Paused {
+        /// The first arrival is one random gap after this time.
+        start: SimTime,
+        /// Mean time from one to the next; above 0.
+        mean: SimDuration,
+        /// Mean time from the end of a pause to the next one; above 0.
+        pause_every: SimDuration,
+        /// Mean length of a pause, which is distributed exponentially.
+        pause_mean: SimDuration,
+        /// Arrivals stop before this time.
+        until: Option<SimTime>,
+    },
+    /// Bursts in cycles of `on + off`, starting at time 0.
+    OnOff {
+        /// The length of a burst; above 0.
+        on: SimDuration,
+        /// The time between bursts.
+        off: SimDuration,
+        /// The time from the start of a burst to its first arrival.
+        first: SimDuration,
+        /// The time between arrivals in a burst; above 0.
+        interval: SimDuration,
+        /// Arrivals stop before this time.
+        until: Option<SimTime>,
+    },
+    /// The rate moves linearly from one value to another, and stays there.
+    Ramp {
+        /// When the ramp starts.
+        start: SimTime,
+        /// The length of the ramp.
+        over: SimDuration,
+        /// Arrivals per second at its start; above 0.
+        from_per_s: f64,
+        /// Arrivals per second at its end; 0 or more.
+        to_per_s: f64,
+        /// Arrivals stop before this time.
+        until: Option<SimTime>,
+    },
+    /// At recorded times, in ascending order.
+    Recorded {
+        /// Several may have the same time. Empty for the producer of a mirror.
+        arrivals: Vec<RecordedArrival>,
+    },
+}
+
+impl Arrivals {
+    /// Returns the arrivals per second: the highest rate of a burst or ramp, and the mean of a recording.
+    pub fn rate(&self) -> f64 {
+        match self {
+            Arrivals::Constant { interval: gap, .. }
+            | Arrivals::OnOff { interval: gap, .. }
+            | Arrivals::Poisson { mean: gap, .. }
+            | Arrivals::Paused { mean: gap, .. } => 1e9 / gap.as_nanos() as f64,
+            Arrivals::Ramp {
+                from_per_s,
+                to_per_s,
+                ..
+            } => from_per_s.max(*to_per_s),
+            Arrivals::Recorded { arrivals } => arrivals.last().map_or(0.0, |last| {
+                1e9 * arrivals.len() as f64 / last.at.as_nanos().max(1) as f64
+            }),
+        }
+    }
+
+    /// Divides the rate by `factor`, which is at least 1. A recording stays as it is.
+    pub fn slow_down(&mut self, factor: u32) {
+        match self {
+            Arrivals::Constant { interval: gap, .. }
+            | Arrivals::OnOff { interval: gap, .. }
+            | Arrivals::Poisson { mean: gap, .. }
+            | Arrivals::Paused { mean: gap, .. } => *gap = *gap * u64::from(factor),
+            Arrivals::Ramp {
+                from_per_s,
+                to_per_s,
+                ..
+            } => {
+                *from_per_s /= f64::from(factor);
+                *to_per_s /= f64::from(factor);
+            }
+            Arrivals::Recorded { .. } => {}
+        }
+    }
+}
+
+/// One entry of [`Arrivals::Recorded`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordedArrival {
+    /// When the application passes the records to its producer.
+    pub at: SimTime,
+    /// Overrides [`ProducerSpec::records_per_arrival`]; at least 1.
+    pub records: Option<u32>,
+}
+
+/// The links of the network. The first matching override applies, or else the default.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LinksSpec {
+    /// From a follower's broker to a leader's, and back.
+    pub follower: LinkSpec,
+    /// From a producer or consumer to a broker, and back.
+    pub producer: LinkSpec,
+    /// They take precedence over `racks`.
+    pub overrides: Vec<LinkOverride>,
+    /// The first that matches replaces the default between two racks.
+    pub racks: Vec<RackLink>,
+}
+
+/// Settings that replace the default for some links.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LinkOverride {
+    /// Its name in the scenario.
+    pub name: String,
+    /// The end that sends the requests.
+    pub client: LinkEnd,
+    /// The broker that receives the requests; `None` for any.
+    pub broker: Option<i32>,
+    /// It replaces all settings of the default.
+    pub link: LinkSpec,
+}
+
+/// The end of a link that sends requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkEnd {
+    /// The fetchers of this broker.
+    Broker(i32),
+    /// The producer or consumer of this name.
+    Client(String),
+}
+
+/// The latency and bandwidth of a link. Each connection delivers its messages in order.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct LinkSpec {
+    /// The one-way time from the client to the server, drawn for each message.
+    pub request_latency: Distribution,
+    /// The one-way time back.
+    pub response_latency: Distribution,
+    /// Bytes per second for each connection and direction; `None` for no limit.
+    pub bandwidth: Option<u64>,
+}
+
+impl LinkSpec {
+    /// The same constant latency both ways, no limit of bandwidth.
+    pub fn constant(latency: SimDuration) -> Self {
+        let latency = Distribution::Constant(latency);
+        LinkSpec {
+            request_latency: latency,
+            response_latency: latency,
+            bandwidth: None,
+        }
+    }
+}
+
+/// An end of a connection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, strum::Display)]
+#[serde(rename_all = "kebab-case")]
+pub enum Node {
+    /// The broker with this `broker.id`.
+    #[strum(to_string = "broker {0}")]
+    Broker(i32),
+    /// The producer or consumer of this name.
+    #[strum(to_string = "client {0}")]
+    Client(String),
+    /// The active controller. It also stands for ZooKeeper.
+    #[strum(to_string = "the controller")]
+    Controller,
+}

@@ -1,0 +1,39 @@
+//! The results of the invariants that users write.
+
+use crate::engine::SimTime;
+
+/// The result of one [`Invariant`](crate::spec::invariant::Invariant) in one run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct InvariantResult {
+    /// Its name in the scenario and in reports.
+    pub name: String,
+    /// The invariant as the user wrote it, on one line.
+    pub text: String,
+    /// Whether the premise ever held while the condition could be decided.
+    pub is_tested: bool,
+    /// Whether its result ever depended on an unknown quantity.
+    pub was_unknown: bool,
+    /// The start of the oldest `within` period that was open at the end.
+    pub open: Option<SimTime>,
+    /// Why the run could not have shown a violation, as a clause.
+    pub untestable: Option<&'static str>,
+    /// The first violation.
+    pub violation: Option<InvariantViolation>,
+    /// The number of partitions that violated it.
+    pub partitions: u64,
+}
+
+/// The time and the state in which an invariant failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InvariantViolation {
+    /// With `within`, the end of that time.
+    pub at: SimTime,
+    /// The cluster-wide partition index.
+    pub partition: usize,
+    /// The `broker.id`; `None` unless the invariant reads a quantity of a follower.
+    pub follower: Option<i32>,
+    /// The event that made the condition false, such as `after the ISR changed`.
+    pub event: String,
+    /// The quantities that it reads, and the leader, ISR, offsets and active faults at `at`.
+    pub state: String,
+}

@@ -1,0 +1,517 @@
+//! The metrics of a run: one table for expectations, `summary.csv` and the documentation.
+//!
+//! A name ends in its unit, such as `_ms` or `_per_s`. A metric without a unit is a count.
+//! Names are for users. Code uses [`MetricId`], and a row declares all of its metric's behaviour.
+
+mod read;
+mod table;
+
+use std::fmt;
+
+pub use table::{METRICS, MetricId};
+
+use super::{Forecast, LimitKind, ReadAt, RunSummary};
+use crate::spec::ClusterSpec;
+
+/// The unit of a [`Metric`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Unit {
+    /// A whole number.
+    Count,
+    /// A count that is shown as a size.
+    Bytes,
+    /// Milliseconds of virtual time, exact to the nanosecond.
+    Milliseconds,
+    /// Milliseconds since the start of the run, which are shown as a point in time.
+    Moment,
+    /// A rate per second of virtual time.
+    PerSecond,
+}
+
+impl Unit {
+    /// `count`, `ms` or `1/s`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Unit::Count | Unit::Bytes => "count",
+            Unit::Milliseconds | Unit::Moment => "ms",
+            Unit::PerSecond => "1/s",
+        }
+    }
+}
+
+/// The value of a metric in one run.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum MetricValue {
+    /// For [`Unit::Count`].
+    Count(i64),
+    /// Nanoseconds, for [`Unit::Milliseconds`].
+    Nanos(u64),
+    /// Whole milliseconds, for a metric in [`Unit::Milliseconds`] that can exceed the length of any
+    /// run.
+    Millis(i64),
+    /// A finite rate, for [`Unit::PerSecond`].
+    PerSecond(f64),
+}
+
+impl MetricValue {
+    /// The number in the metric's unit, for statistics and plots. Counts and nanoseconds above
+    /// 2^53 lose their last digits.
+    pub fn as_f64(self) -> f64 {
+        match self {
+            MetricValue::Count(count) => count as f64,
+            MetricValue::Nanos(nanos) => nanos as f64 / 1e6,
+            MetricValue::Millis(millis) => millis as f64,
+            MetricValue::PerSecond(rate) => rate,
+        }
+    }
+}
+
+/// Writes the number in the metric's unit. Milliseconds keep all significant decimals, and rates
+/// have three.
+impl fmt::Display for MetricValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            MetricValue::Count(count) | MetricValue::Millis(count) => fmt::Display::fmt(&count, f),
+            MetricValue::Nanos(nanos) => {
+                let (whole, part) = (nanos / 1_000_000, nanos % 1_000_000);
+                if part == 0 {
+                    return f.pad(&whole.to_string());
+                }
+                let decimals = format!("{part:06}");
+                f.pad(&format!("{whole}.{}", decimals.trim_end_matches('0')))
+            }
+            MetricValue::PerSecond(rate) => f.pad(&format!("{rate:.3}")),
+        }
+    }
+}
+
+/// A condition that a run must meet for a metric to be meaningful. For example, "no ISR shrinks"
+/// proves nothing if no ISR check ran.
+#[derive(Clone, Copy, Debug)]
+pub struct Premise {
+    /// The premise as a sentence without a full stop.
+    pub sentence: &'static str,
+    /// Returns whether a run met it.
+    pub holds: fn(&RunSummary) -> bool,
+}
+
+impl Premise {
+    /// The weakest premise: the run handled any event.
+    pub const RAN: Premise = Premise {
+        sentence: "the run handled events",
+        holds: |summary| summary.events > 0,
+    };
+    /// A periodic ISR check had a follower to check.
+    pub const ISR_CHECKED: Premise = Premise {
+        sentence: "at least one ISR check had a follower to check",
+        holds: |summary| summary.exercised.isr_checks > 0,
+    };
+    const TIME_TO_REJOIN: Premise = Premise {
+        sentence: "an ISR check had a follower to check, and each removed replica had a second to rejoin",
+        holds: |summary| summary.exercised.isr_checks > 0 && summary.replicas_left_at_end == 0,
+    };
+    const FOLLOWED: Premise = Premise {
+        sentence: "an ISR check had a follower to check, or a replica outside the ISR fetched",
+        holds: |summary| summary.exercised.isr_checks + summary.exercised.join_attempts > 0,
+    };
+    /// A replica outside the ISR fetched.
+    pub const JOIN_ATTEMPTED: Premise = Premise {
+        sentence: "a replica outside the ISR fetched",
+        holds: |summary| summary.exercised.join_attempts > 0,
+    };
+    const REQUESTED: Premise = Premise {
+        sentence: "a producer had a request to send",
+        holds: |summary| summary.requests > 0,
+    };
+    const WAITED: Premise = Premise {
+        sentence: "a producer offered a valid record, and its wait was observed",
+        holds: |summary| summary.history.outages.is_measured,
+    };
+    const APPLICATION_WAITED: Premise = Premise {
+        sentence: "a producer other than a mirror's offered a valid record, and its wait was observed",
+        holds: |summary| {
+            let outages = &summary.history.outages;
+            outages.is_measured && outages.has_application_records
+        },
+    };
+    const FORECAST: Premise = Premise {
+        sentence: "all replicas were in sync, or their backlog had a trend",
+        holds: |summary| match summary.catch_up.forecast {
+            Forecast::Needs(_) | Forecast::Never => true,
+            Forecast::Done | Forecast::Unknown => summary.history.health.time_to_sync.is_some(),
+        },
+    };
+    const ACKNOWLEDGED: Premise = Premise {
+        sentence: "a produce request succeeded",
+        holds: |summary| summary.requests_acked > 0,
+    };
+    /// Stored records come from requests that succeeded before the run.
+    const WRITTEN: Premise = Premise {
+        holds: |summary| summary.requests_acked + summary.history.records.stored > 0,
+        ..Premise::ACKNOWLEDGED
+    };
+    const APPENDED: Premise = Premise {
+        sentence: "a leader appended a record",
+        holds: |summary| summary.records_appended > 0,
+    };
+    const TIMESTAMPS_CHECKED: Premise = Premise {
+        sentence: "a leader checked the timestamps of a batch",
+        holds: |summary| {
+            summary.timestamps.batches_accepted + summary.timestamps.batches_rejected > 0
+        },
+    };
+    const TIMESTAMPS_STORED: Premise = Premise {
+        sentence: "a leader stored a batch with timestamps",
+        holds: |summary| summary.timestamps.batches_accepted > 0,
+    };
+    const APPEND_TIME_STORED: Premise = Premise {
+        sentence: "a leader stored a LogAppendTime",
+        holds: |summary| summary.timestamps.records_overwritten > 0,
+    };
+    const RETENTION_CHECKED: Premise = Premise {
+        sentence: "retention checked a log with records",
+        holds: |summary| summary.timestamps.retention_checks > 0,
+    };
+    const RETENTION_DUE: Premise = Premise {
+        sentence: "a record became due for deletion",
+        holds: |summary| summary.timestamps.records_due > 0,
+    };
+    const HAD_RECORDS: Premise = Premise {
+        sentence: "a log had a record",
+        holds: |summary| summary.records_appended + summary.history.records.stored > 0,
+    };
+    const REPLICATED: Premise = Premise {
+        sentence: "a log had a record, and a leader handled a fetch",
+        holds: |summary| (Premise::HAD_RECORDS.holds)(summary) && summary.fetches > 0,
+    };
+    const NETWORK_LIMITED: Premise = Premise {
+        sentence: "a network card or a link between racks had a limited bandwidth",
+        holds: |summary| summary.resources_of(LimitKind::Network).next().is_some(),
+    };
+    const DISK_LIMITED: Premise = Premise {
+        sentence: "a disk had a limited throughput",
+        holds: |summary| summary.resources_of(LimitKind::Disk).next().is_some(),
+    };
+    const LIMITED: Premise = Premise {
+        sentence: "a resource had a limit",
+        holds: |summary| !summary.resources.is_empty(),
+    };
+    const THROTTLED: Premise = Premise {
+        sentence: "a replica was throttled, and a leader handled a fetch",
+        holds: |summary| summary.exercised.has_throttle && summary.fetches > 0,
+    };
+    const MIRROR_LOADED: Premise = Premise {
+        sentence: "a mirror had a record to copy",
+        holds: |summary| summary.lag.mirrors().any(|it| it.backlog.had_records()),
+    };
+    const GROUP_LOADED: Premise = Premise {
+        sentence: "a share group had a record to process",
+        holds: |summary| {
+            summary
+                .lag
+                .share_groups()
+                .any(|it| it.backlog.had_records())
+        },
+    };
+    const MIRRORED: Premise = Premise {
+        sentence: "the lag of a mirror was checked",
+        holds: |summary| summary.lag.mirrors().count() > 0,
+    };
+    const SHARED: Premise = Premise {
+        sentence: "the lag of a share group was checked",
+        holds: |summary| summary.lag.share_groups().count() > 0,
+    };
+    /// The lag of a mirror or share group was sampled.
+    pub const LAG: Premise = Premise {
+        sentence: "the lag of a mirror or share group was checked",
+        holds: |summary| !summary.lag.readers.is_empty(),
+    };
+    const CONSUMED: Premise = Premise {
+        sentence: "a consumer read a record",
+        holds: |summary| summary.history.reads.read > 0,
+    };
+    const FETCHED: Premise = Premise {
+        sentence: "a leader handled a fetch",
+        holds: |summary| summary.fetches > 0,
+    };
+}
+
+/// The result of a metric in one run, as expectations compare it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Reading {
+    /// Tables and expectations use the same value.
+    Exact(MetricValue),
+    /// The value so far of a gauge that would rise further in a longer run.
+    Rising(MetricValue),
+    /// A result that can miss some periods. A limit between the two values is not tested.
+    Observed {
+        /// The value in tables.
+        value: MetricValue,
+        /// The value if the load had missed no [impaired](crate::history::Outages::impaired) period.
+        with_missed: MetricValue,
+        /// The longest period that the value ignores. A limit above 0 and below this is not tested either.
+        ignored_ns: u64,
+    },
+    /// The time until an event that never happened. It exceeds every upper limit, and tables have no value.
+    Never {
+        /// How long the run waited for the event.
+        waited_ns: u64,
+    },
+    /// A latency that looks shorter because some records were never acknowledged.
+    Unacknowledged {
+        /// The value in tables; `None` if no wait was measured.
+        measured_ns: Option<u64>,
+        /// The value that counts against a limit; `None` exceeds every limit.
+        counted_ns: Option<u64>,
+    },
+}
+
+/// The statistic that represents a metric over several seeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OverSeeds {
+    /// The mean, with its confidence interval.
+    Mean,
+    /// The largest value, for a metric that is itself a maximum.
+    Max,
+}
+
+/// The part of a cluster that a metric is about. Tables omit the metrics of missing parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Component {
+    /// Brokers and their load.
+    Brokers,
+    /// The controller's view of leaders, ISRs and brokers.
+    Controller,
+    /// Consumers, including those of mirrors.
+    Consumers,
+    /// MirrorMaker 2 connectors.
+    Mirrors,
+    /// Share groups (KIP-932).
+    ShareGroups,
+    /// Mirrors or share groups.
+    Readers,
+    /// Topics that track timestamps. [`RunSummary::for_topic`] restricts such a metric to one topic.
+    Timestamps,
+    /// Limited bandwidth, or a throttle.
+    Limits,
+}
+
+impl Component {
+    /// Whether the cluster has this part.
+    pub fn is_in(self, spec: &ClusterSpec) -> bool {
+        match self {
+            Self::Brokers | Self::Controller => true,
+            Self::Consumers => !spec.consumers.is_empty(),
+            Self::Mirrors => !spec.lag.mirrors.is_empty(),
+            Self::ShareGroups => !spec.lag.share_groups.is_empty(),
+            Self::Readers => Self::Mirrors.is_in(spec) || Self::ShareGroups.is_in(spec),
+            Self::Timestamps => spec.topics.iter().any(|it| it.timestamps.is_some()),
+            Self::Limits => spec.has_limits(),
+        }
+    }
+}
+
+/// How `isrlab reproduce` judges a metric. A build may always do better than a scenario expects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnRealBrokers {
+    /// It has no value, and its expectations are not tested.
+    Unobserved,
+    /// A lower value is better.
+    Harm,
+    /// A higher value is better.
+    Benefit,
+}
+
+/// A named number that is computed from a [`RunSummary`].
+#[derive(Clone, Copy, Debug)]
+pub struct Metric {
+    /// Its name in code.
+    pub id: MetricId,
+    /// Its name in scenarios and as a column of `summary.csv`.
+    pub name: &'static str,
+    /// Its name in reports and figures; `None` if they show `name`.
+    pub label: Option<&'static str>,
+    /// The unit in which its values are written and compared.
+    pub unit: Unit,
+    /// How grids and figures combine its values.
+    pub over_seeds: OverSeeds,
+    /// When its value and its premise are read.
+    pub read_at: ReadAt,
+    /// The part without which it does not apply.
+    pub needs: Component,
+    /// Whether real runs measure it.
+    pub on_real_brokers: OnRealBrokers,
+    premise: Premise,
+    read: fn(&RunSummary) -> Option<Reading>,
+    /// The description for users, in whole sentences.
+    pub doc: &'static str,
+}
+
+impl MetricId {
+    /// Returns its row in [`METRICS`].
+    pub fn metric(self) -> &'static Metric {
+        &METRICS[self as usize]
+    }
+}
+
+impl Metric {
+    /// Looks up an exact name from the user's input.
+    pub fn find(name: &str) -> Option<&'static Metric> {
+        METRICS.iter().find(|metric| metric.name == name)
+    }
+
+    /// Reads it from the summary of a settled run; `None` if the run had nothing to measure.
+    pub fn reading(&self, summary: &RunSummary) -> Option<Reading> {
+        (self.read)(summary.at(self.read_at))
+    }
+
+    /// Reads a metric of the end of the load again, after the run has settled. `None` for other
+    /// metrics, and for those that the end of the load distorts: rates, and the lags that readers report.
+    pub fn reading_after_load(&self, summary: &RunSummary) -> Option<Reading> {
+        summary.end_of_load.as_ref()?;
+        let is_distorted = self.unit == Unit::PerSecond
+            || matches!(self.needs, Component::Mirrors | Component::ShareGroups);
+        (self.read)(summary).filter(|_| self.read_at == ReadAt::EndOfLoad && !is_distorted)
+    }
+
+    /// Returns the value for tables; `None` if undefined, such as the time of an event that never happened.
+    pub fn value(&self, summary: &RunSummary) -> Option<MetricValue> {
+        match self.reading(summary)? {
+            Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. } => {
+                Some(value)
+            }
+            Reading::Never { .. } => None,
+            Reading::Unacknowledged { measured_ns, .. } => measured_ns.map(MetricValue::Nanos),
+        }
+    }
+
+    /// Returns the sentence of its [`Premise`] if the run did not meet it.
+    pub fn unmet_premise(&self, summary: &RunSummary) -> Option<&'static str> {
+        (!(self.premise.holds)(summary.at(self.read_at))).then_some(self.premise.sentence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::SimTime;
+
+    #[test]
+    fn names_are_unique_and_end_in_their_unit() {
+        for (index, metric) in METRICS.iter().enumerate() {
+            assert!(
+                METRICS[..index]
+                    .iter()
+                    .all(|other| other.name != metric.name
+                        && (other.label.is_none() || other.label != metric.label)),
+                "{}",
+                metric.name
+            );
+            let in_ms = metric.name.ends_with("_ms") || metric.name.ends_with("_ms_max");
+            assert_eq!(in_ms, metric.unit.name() == "ms", "{}", metric.name);
+            assert_eq!(
+                metric.name.ends_with("_per_s"),
+                metric.unit == Unit::PerSecond,
+                "{}",
+                metric.name
+            );
+            assert!(metric.doc.ends_with('.'), "{}", metric.name);
+        }
+        assert!(Metric::find("isr_flaps").is_some() && Metric::find("flap").is_none());
+    }
+
+    #[test]
+    fn records_are_read_after_settling_and_rates_at_the_end_of_the_load() {
+        let totals = |count| RunSummary {
+            duration_ns: 1_000_000_000,
+            isr_expands: count,
+            records_acked: count,
+            ..RunSummary::default()
+        };
+        let summary = RunSummary {
+            end_of_load: Some(Box::new(totals(2))),
+            ..totals(3)
+        };
+        let ids = [
+            MetricId::IsrExpands,
+            MetricId::RecordsAckedPerS,
+            MetricId::RecordsAcked,
+        ];
+        let values = ids.map(|id| id.metric().value(&summary).unwrap().as_f64());
+        assert_eq!(values, [2.0, 2.0, 3.0]);
+    }
+
+    #[test]
+    fn values_are_of_their_unit_and_absent_when_nothing_happened() {
+        let mut summary = RunSummary::default();
+        let absent: Vec<&str> = METRICS
+            .iter()
+            .filter(|metric| metric.value(&summary).is_none())
+            .map(|metric| metric.name)
+            .collect();
+        assert!(absent.contains(&"isr_shrink_first_ms") && absent.contains(&"records_acked_per_s"));
+        assert!(!absent.contains(&"isr_shrinks"));
+        summary.duration_ns = 2_000_000_000;
+        summary.records_acked = 3;
+        summary.history.latency.count = 1;
+        summary.history.recovery_time = Some(crate::engine::SimDuration::ZERO);
+        summary.history.health.time_to_sync = summary.history.recovery_time;
+        summary.consumers.caught_up_ns = Some(0);
+        summary.operations.push(crate::summary::OperationSummary {
+            name: "roll".to_owned(),
+            unit: "broker",
+            steps: 1,
+            steps_completed: 1,
+            skipped: 0,
+            started: SimTime::ZERO,
+            finished: Some(SimTime::ZERO),
+        });
+        summary.first_shrink = Some(SimTime::from_millis(20_000));
+        summary.last_isr_change = summary.first_shrink;
+        let lag_counts = crate::summary::LagCounts {
+            last: Some(1),
+            min: Some(-1),
+            max: Some(2),
+            ..Default::default()
+        };
+        let reader = summary.lag.readers.entry("all".into()).or_default();
+        let rules = crate::protocol::mirror::LagRule::NAMES
+            .into_iter()
+            .chain([crate::summary::SHARE_RULE]);
+        reader.rules = rules.map(|rule| (rule, lag_counts)).collect();
+        for metric in METRICS {
+            let value = metric.value(&summary).unwrap();
+            let unit = match value {
+                MetricValue::Count(_) => Unit::Count,
+                MetricValue::Nanos(_) | MetricValue::Millis(_) => Unit::Milliseconds,
+                MetricValue::PerSecond(_) => Unit::PerSecond,
+            };
+            assert_eq!(unit.name(), metric.unit.name(), "{}", metric.name);
+        }
+        let throughput = Metric::find("records_acked_per_s").unwrap();
+        assert_eq!(
+            throughput.value(&summary),
+            Some(MetricValue::PerSecond(1.5))
+        );
+    }
+
+    #[test]
+    fn values_are_written_without_losing_digits() {
+        assert_eq!(MetricValue::Count(-3).to_string(), "-3");
+        assert_eq!(MetricValue::Nanos(20_030_000_000).to_string(), "20030");
+        assert_eq!(MetricValue::Nanos(1_500_001).to_string(), "1.500001");
+        assert_eq!(MetricValue::Nanos(500_000).to_string(), "0.5");
+        assert_eq!(MetricValue::Millis(-7).to_string(), "-7");
+        assert_eq!(MetricValue::PerSecond(1.5).to_string(), "1.500");
+        assert_eq!(format!("{:>6}", MetricValue::Nanos(2_000_000)), "     2");
+    }
+
+    #[test]
+    fn premises_depend_on_coverage() {
+        let mut summary = RunSummary::default();
+        let shrinks = Metric::find("isr_shrinks").unwrap();
+        assert!(!(shrinks.premise.holds)(&summary));
+        summary.exercised.isr_checks = 1;
+        assert!((shrinks.premise.holds)(&summary));
+    }
+}

@@ -1,0 +1,350 @@
+//! The totals of a run.
+
+mod backlog;
+mod bottleneck;
+mod catch_up;
+mod cut_short;
+mod invariant;
+mod lag;
+pub mod metric;
+mod operation;
+mod producer;
+mod properties;
+mod trend;
+
+pub use backlog::{Backlog, Outlook};
+pub use bottleneck::{Bottleneck, LimitKind};
+pub use catch_up::{CatchUp, Forecast};
+pub use cut_short::CutShort;
+pub use invariant::{InvariantResult, InvariantViolation};
+pub use lag::{LagCounts, LagSummary, PartitionLag, ReaderSummary, SHARE_RULE, ShareCounts};
+pub use metric::{METRICS, Metric, MetricId, MetricValue};
+pub use operation::OperationSummary;
+pub(crate) use producer::ProducerCount;
+pub use properties::PropertyHistory;
+pub(crate) use trend::Trend;
+
+use crate::engine::SimTime;
+use crate::event::ResourceUsage;
+use crate::history::Findings;
+use crate::protocol::quota::ThrottleSide;
+use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
+use crate::protocol::{ProduceError, TimeMs};
+
+/// The two times at which the totals of a run are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadAt {
+    /// At `duration`, when the load stops: gauges, rates and counts of ISR changes.
+    EndOfLoad,
+    /// After the run has settled: the outcomes and waits of records.
+    Settled,
+}
+
+/// The totals of one settled run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
+/// for users.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct RunSummary {
+    /// The same totals at `duration`; `None` if the run ended there. Read it with [`RunSummary::at`].
+    pub end_of_load: Option<Box<RunSummary>>,
+    /// The outcomes of records, the waits of clients and the violated properties.
+    pub history: Findings,
+    /// By partition; empty unless
+    /// [`checks_properties`](super::ClusterSpec::checks_properties) is set.
+    pub properties: Vec<PropertyHistory>,
+    /// In the order of [`invariants`](super::ClusterSpec::invariants).
+    pub invariants: Vec<InvariantResult>,
+    /// The operations that began, in the order of their faults.
+    pub operations: Vec<OperationSummary>,
+    /// Why the load ended before the result was known; empty if it did not.
+    pub cut_short: Vec<CutShort>,
+    /// When the latest fault with an effect began, or an operation last stopped a broker.
+    pub last_fault: Option<SimTime>,
+    /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
+    pub duration_ns: u64,
+    /// Events handled.
+    pub events: u64,
+    /// Replicas removed from an ISR (one check that removes two counts two).
+    pub isr_shrinks: u64,
+    /// ISR changes by which leaders removed replicas.
+    pub isr_shrinks_by_leader: u64,
+    /// Replicas that joined an ISR.
+    pub isr_expands: u64,
+    /// Removed replicas that came back: an expand of a replica after its shrink.
+    pub flaps: u64,
+    /// Replicas that left an ISR, had not rejoined at the end, and were still assigned to their partition.
+    /// Excludes `replicas_left_at_end`.
+    pub replicas_stayed_out: u64,
+    /// Replicas that left an ISR in the last second of the run, and had no time to rejoin.
+    pub replicas_left_at_end: u64,
+    /// The replicas that are still copying at the end.
+    pub catch_up: CatchUp,
+    /// When the first replica was removed.
+    pub first_shrink: Option<SimTime>,
+    /// When a replica last left or joined.
+    pub last_isr_change: Option<SimTime>,
+    /// Times the high watermark stayed below the log end offset for more than a second without
+    /// advancing.
+    pub hw_stalls: u64,
+    /// Nanoseconds in such stalls, from the high watermark's last movement on.
+    pub hw_stalled_ns: u64,
+    /// The longest time without such an advance, even if it is too short for a stall, nanoseconds.
+    pub hw_pause_max_ns: u64,
+    /// The most records of a leader's log that a follower lacked.
+    pub lag_messages_max: i64,
+    /// When a log or an ISR last changed while a replica outside that ISR lacked records.
+    pub lag_outside_isr_at: SimTime,
+    /// Requests that producers created.
+    pub requests: u64,
+    /// Successful requests. With acks=0 these are all sent requests.
+    pub requests_acked: u64,
+    /// Failed requests: `delivery.timeout.ms`, `retries` or `buffer.memory` was exhausted.
+    pub requests_failed: u64,
+    /// Times a request was sent again.
+    pub request_retries: u64,
+    /// Failed attempts to send a batch, by error.
+    pub produce_errors: ProduceErrors,
+    /// The attempts that exceeded a size limit, by the name of its setting.
+    pub too_large: std::collections::BTreeMap<&'static str, u64>,
+    /// Records appended by leaders, including duplicates.
+    pub records_appended: u64,
+    /// Bytes appended by leaders.
+    pub bytes_appended: u64,
+    /// Records in successful requests.
+    pub records_acked: u64,
+    /// Fetches handled by leaders.
+    pub fetches: u64,
+    /// Fetches that had to wait for data.
+    pub fetches_delayed: u64,
+    /// Times the controller gave a partition another leader, or none.
+    pub leader_changes: u64,
+    /// The longest controlled shutdown, including an unfinished one, nanoseconds.
+    pub shutdown_max_ns: u64,
+    /// Times a broker was fenced.
+    pub brokers_fenced: u64,
+    /// ISR changes that the controller refused.
+    pub isr_changes_refused: u64,
+    /// Records that replicas truncated.
+    pub records_truncated: u64,
+    /// Truncated records that were below the replica's high watermark.
+    pub records_truncated_below_hw: u64,
+    /// The most bytes that one broker copied from leaders within one second of the clock.
+    pub replicated_bytes_per_s_max: u64,
+    /// The cards, disks and links between racks that can have a limit, and the socket buffers that
+    /// were full.
+    pub resources: Vec<ResourceUsage>,
+    /// The replication throttles that held back a replica, in the order of the brokers.
+    pub throttled: Vec<ThrottleUsage>,
+    /// The first 100,000 ends of waits in producers, each with its partition and its time in nanoseconds.
+    /// Repetitions within a second are omitted.
+    pub wait_ends: std::collections::BTreeSet<(usize, u64, WaitEnd)>,
+    /// The sum over all topics.
+    pub timestamps: TimestampStats,
+    /// By topic, in the order of the specification. Topics at the end can be missing.
+    pub topic_timestamps: Vec<TimestampStats>,
+    /// The same by producer.
+    pub producer_timestamps: Vec<TimestampStats>,
+    /// The lags and waits of consumers.
+    pub consumers: ConsumerStats,
+    /// The lags of mirrors and share groups.
+    pub lag: LagSummary,
+    /// Whether the faults had an effect, and the checks anything to test.
+    pub exercised: Exercised,
+}
+
+/// An event that ends a wait in a producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WaitEnd {
+    /// An attempt to connect ended after more than the outage threshold.
+    SlowConnect,
+    /// The producer's timeout with this name passed.
+    Timeout(&'static str),
+}
+
+/// The effect of one broker's replication throttle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ThrottleUsage {
+    /// The `broker.id`.
+    pub broker: i32,
+    /// Whether it limits the broker as a leader or as a follower.
+    pub side: ThrottleSide,
+    /// Nanoseconds in which the quota was exceeded while a throttled replica was not in sync.
+    pub limited_ns: u64,
+}
+
+/// How often producers saw each error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct ProduceErrors([u64; ProduceError::ALL.len()]);
+
+impl ProduceErrors {
+    pub(crate) fn count(&mut self, error: ProduceError) {
+        self.0[error as usize] += 1;
+    }
+
+    /// Returns the number of attempts that failed with this error.
+    pub fn of(&self, error: ProduceError) -> u64 {
+        self.0[error as usize]
+    }
+}
+
+/// Statistics of the topics that have a timestamp policy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct TimestampStats {
+    /// Batches that passed the check and were appended.
+    pub batches_accepted: u64,
+    /// Batches rejected for their timestamps.
+    pub batches_rejected: u64,
+    /// Records in accepted batches.
+    pub records_accepted: u64,
+    /// Accepted records that got the leader's time (LogAppendTime).
+    pub records_overwritten: u64,
+    /// Records in rejected batches, including the valid ones.
+    pub records_rejected: u64,
+    /// Records that retention deleted sooner than with correct clocks and units; 0 for a producer.
+    pub deleted_early: u64,
+    /// Records that it kept for longer.
+    pub kept_late: u64,
+    /// Retention checks of a leader's log that had records.
+    pub retention_checks: u64,
+    /// Records that retention would have deleted with correct clocks and units.
+    pub records_due: u64,
+    /// Records with an earlier timestamp than a record before them in the log.
+    pub records_back: u64,
+    /// The largest such step back.
+    pub back_max_ms: TimeMs,
+    /// Batches whose LogAppendTime is below that of the batch before, both under one leader.
+    pub append_time_back_in_epoch: u64,
+    /// Batches whose LogAppendTime is below that of the batch before, with an election between the
+    /// two.
+    pub append_time_back_across_epochs: u64,
+    /// The largest amount by which a stored timestamp was later than the true creation time.
+    pub ahead_max_ms: TimeMs,
+    /// The largest amount by which a stored timestamp was earlier than the true creation time.
+    pub behind_max_ms: TimeMs,
+    /// The largest amount by which a sent timestamp, accepted or not, was ahead of the leader's clock.
+    pub sent_ahead_max_ms: TimeMs,
+    /// The largest amount by which one was behind that clock.
+    pub sent_behind_max_ms: TimeMs,
+}
+
+impl TimestampStats {
+    /// Returns the statistics of records that reach a leader whose clock reads `clock`.
+    pub(crate) fn of_sent(records: &[SentRecord], clock: TimeMs) -> Self {
+        let mut stats = TimestampStats::default();
+        for record in records
+            .iter()
+            .filter(|record| record.timestamp != NO_TIMESTAMP)
+        {
+            let ahead = record.timestamp.saturating_sub(clock);
+            stats.sent_ahead_max_ms = stats.sent_ahead_max_ms.max(ahead);
+            stats.sent_behind_max_ms = stats.sent_behind_max_ms.max(ahead.saturating_neg());
+        }
+        stats
+    }
+
+    /// Counts a record that is stored with `timestamp` and has the true creation time `created`.
+    /// `running_max` is the largest timestamp before it in the log.
+    pub(crate) fn add_record(&mut self, timestamp: TimeMs, created: TimeMs, running_max: TimeMs) {
+        if timestamp == NO_TIMESTAMP {
+            return;
+        }
+        if timestamp < running_max {
+            self.records_back += 1;
+            self.back_max_ms = self.back_max_ms.max(running_max.saturating_sub(timestamp));
+        }
+        self.ahead_max_ms = self.ahead_max_ms.max(timestamp.saturating_sub(created));
+        self.behind_max_ms = self.behind_max_ms.max(created.saturating_sub(timestamp));
+    }
+
+    /// Sums the counts, and keeps the larger of each maximum.
+    fn add(&mut self, other: &TimestampStats) {
+        self.records_accepted += other.records_accepted;
+        self.deleted_early += other.deleted_early;
+        self.kept_late += other.kept_late;
+        self.retention_checks += other.retention_checks;
+        self.records_due += other.records_due;
+        self.records_overwritten += other.records_overwritten;
+        self.sent_ahead_max_ms = self.sent_ahead_max_ms.max(other.sent_ahead_max_ms);
+        self.sent_behind_max_ms = self.sent_behind_max_ms.max(other.sent_behind_max_ms);
+        self.batches_accepted += other.batches_accepted;
+        self.batches_rejected += other.batches_rejected;
+        self.records_rejected += other.records_rejected;
+        self.records_back += other.records_back;
+        self.back_max_ms = self.back_max_ms.max(other.back_max_ms);
+        self.append_time_back_in_epoch += other.append_time_back_in_epoch;
+        self.append_time_back_across_epochs += other.append_time_back_across_epochs;
+        self.ahead_max_ms = self.ahead_max_ms.max(other.ahead_max_ms);
+        self.behind_max_ms = self.behind_max_ms.max(other.behind_max_ms);
+    }
+}
+
+impl RunSummary {
+    /// Returns the totals at that time.
+    pub fn at(&self, time: ReadAt) -> &RunSummary {
+        match (time, &self.end_of_load) {
+            (ReadAt::EndOfLoad, Some(totals)) => totals,
+            _ => self,
+        }
+    }
+
+    pub(crate) fn add_timestamps(
+        &mut self,
+        topic: usize,
+        producer: Option<u32>,
+        stats: &TimestampStats,
+    ) {
+        let of_producer = producer.map(|it| (&mut self.producer_timestamps, it as usize));
+        for (all, index) in of_producer
+            .into_iter()
+            .chain([(&mut self.topic_timestamps, topic)])
+        {
+            if all.len() <= index {
+                all.resize(index + 1, TimestampStats::default());
+            }
+            all[index].add(stats);
+        }
+        self.timestamps.add(stats);
+    }
+
+    /// Returns a copy whose timestamp statistics cover only one topic.
+    pub fn for_topic(&self, topic: usize) -> RunSummary {
+        let timestamps = self
+            .topic_timestamps
+            .get(topic)
+            .copied()
+            .unwrap_or_default();
+        RunSummary {
+            timestamps,
+            end_of_load: (self.end_of_load.as_ref()).map(|it| Box::new(it.for_topic(topic))),
+            ..self.clone()
+        }
+    }
+}
+
+/// Coverage counters. They show whether the checks of a run had anything to test.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Exercised {
+    /// Each fault and how often it was applied, by its name in the scenario.
+    pub faults: Vec<(String, u64)>,
+    /// Runs of the ISR check with at least one follower in the ISR.
+    pub isr_checks: u64,
+    /// Fetches by a replica outside the ISR.
+    pub join_attempts: u64,
+    /// Whether a replication throttle lists any replica.
+    pub has_throttle: bool,
+}
+
+/// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records
+/// that they read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct ConsumerStats {
+    /// Times a consumer had to continue at an earlier offset.
+    pub rewinds: u64,
+    /// The largest lag of a consumer in a partition: committed records that it had not read yet.
+    pub lag_max: i64,
+    /// The longest time in which a consumer got no records although there were new ones,
+    /// in nanoseconds.
+    pub gap_max_ns: u64,
+    /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
+    /// without consumers, or if one never caught up.
+    pub caught_up_ns: Option<u64>,
+}

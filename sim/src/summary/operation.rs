@@ -1,0 +1,28 @@
+//! The progress of operations.
+
+use crate::engine::{SimDuration, SimTime};
+
+/// How far an [operation](crate::spec::FaultSpec::is_operation) got.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OperationSummary {
+    /// The name of its fault.
+    pub name: String,
+    /// What one step handles: `broker` or `partition`.
+    pub unit: &'static str,
+    /// The number of brokers to restart, or of partitions to move.
+    pub steps: usize,
+    /// At most `steps`. A cancelled move does not count.
+    pub steps_completed: usize,
+    /// The partitions that a reassignment left out, because they had a replica on the added broker.
+    pub skipped: usize,
+    pub(crate) started: SimTime,
+    /// When the last step completed; `None` if some step did not.
+    pub finished: Option<SimTime>,
+}
+
+impl OperationSummary {
+    /// Returns how long it took; `None` if it did not finish.
+    pub fn duration(&self) -> Option<SimDuration> {
+        Some(self.finished? - self.started)
+    }
+}

@@ -1,0 +1,441 @@
+//! Timestamps in the produce path: producers write them, leaders validate them, and this module
+//! counts the results.
+
+mod mirror;
+
+use std::collections::{BTreeMap, VecDeque};
+
+pub(crate) use self::mirror::MirrorTimestamps;
+use self::mirror::Timestamp;
+use crate::engine::{SimDuration, SimTime};
+use crate::event::{BatchOutcome, Event, Observer, Stream, TimestampCheck};
+use crate::monitor::Monitor;
+use crate::properties::Property;
+use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
+use crate::protocol::controller::BrokerId;
+use crate::protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
+use crate::protocol::timestamp::{
+    Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, StoredRecord, TimestampPolicy,
+    TimestampType, append,
+};
+use crate::protocol::{Offset, ProduceError, TimeMs};
+use crate::spec::clock::ClockSpec;
+use crate::spec::{ClusterSpec, ProducerTimestamps};
+use crate::summary::TimestampStats;
+
+/// A summary of the timestamps in the log, up to the end of one batch.
+#[derive(Clone, Copy, Debug)]
+struct Mark {
+    end_offset: Offset,
+    /// The largest timestamp up to `end_offset`.
+    running_max: TimeMs,
+    /// The last LogAppendTime, and the leader epoch that it is from.
+    appended: Option<(TimeMs, i32)>,
+}
+
+/// The timestamps of one partition, in bounded memory.
+///
+/// Each batch above the high watermark has a mark, because an election can truncate it. One mark
+/// covers all earlier batches.
+#[derive(Clone, Debug, Default)]
+struct PartitionTimestamps {
+    topic: usize,
+    /// The latest epoch in which a broker has begun to lead.
+    epoch: i32,
+    marks: VecDeque<Mark>,
+}
+
+impl PartitionTimestamps {
+    fn push(&mut self, mark: Mark, high_watermark: Offset) {
+        self.marks.push_back(mark);
+        while self
+            .marks
+            .get(1)
+            .is_some_and(|second| second.end_offset <= high_watermark)
+        {
+            self.marks.pop_front();
+        }
+    }
+
+    /// Starts a new epoch, and drops the marks beyond the new leader's log end, `end_offset`.
+    fn elect(&mut self, epoch: i32, end_offset: Offset) {
+        if epoch < self.epoch {
+            return;
+        }
+        self.epoch = epoch;
+        while self
+            .marks
+            .back()
+            .is_some_and(|last| last.end_offset > end_offset)
+        {
+            self.marks.pop_back();
+        }
+    }
+}
+
+/// The timestamp state of a cluster. It exists only if a topic has a timestamp policy.
+#[derive(Clone, Debug)]
+pub(crate) struct Timestamps {
+    /// By topic.
+    policies: Vec<Option<TimestampPolicy>>,
+    /// Indexed by `BrokerId`.
+    pub broker_clocks: Vec<ClockSpec>,
+    producers: Vec<(ProducerTimestamps, Compression)>,
+    partitions: Vec<PartitionTimestamps>,
+    mirrors: BTreeMap<Stream, MirrorTimestamps>,
+    /// The records of the current batch.
+    sent: Vec<SentRecord>,
+    /// The true time at which each of them was created.
+    created: Vec<TimeMs>,
+    /// Those of them that the log has gained.
+    added: Vec<StoredRecord>,
+    /// The current batch, if it passed validation.
+    accepted: Option<Accepted>,
+}
+
+/// A batch that passed validation.
+#[derive(Clone, Copy, Debug)]
+struct Accepted {
+    stored: StoredBatch,
+    policy: TimestampPolicy,
+    clock: TimeMs,
+}
+
+impl Timestamps {
+    /// Returns `None` if no topic has a policy.
+    pub(crate) fn new(spec: &ClusterSpec) -> Option<Box<Self>> {
+        let policies: Vec<_> = spec.topics.iter().map(|topic| topic.timestamps).collect();
+        policies.iter().any(Option::is_some).then(|| {
+            Box::new(Timestamps {
+                policies,
+                broker_clocks: spec.brokers.iter().map(|broker| broker.clock).collect(),
+                producers: spec
+                    .producers
+                    .iter()
+                    .map(|producer| (producer.timestamps, producer.settings.compression))
+                    .collect(),
+                partitions: (0..spec.topics.len())
+                    .flat_map(|topic| {
+                        spec.partitions_of(topic).map(move |_| PartitionTimestamps {
+                            topic,
+                            ..Default::default()
+                        })
+                    })
+                    .collect(),
+                mirrors: spec
+                    .copies()
+                    .map(|(from, to)| (to, MirrorTimestamps::new(from.index(), spec)))
+                    .collect(),
+                sent: Vec::new(),
+                created: Vec::new(),
+                added: Vec::new(),
+                accepted: None,
+            })
+        })
+    }
+
+    pub(crate) fn topic_of(&self, partition: usize) -> usize {
+        self.partitions[partition].topic
+    }
+
+    /// A leader of the partition is elected whose log ends at `end_offset`.
+    pub(crate) fn elected(&mut self, partition: usize, epoch: i32, end_offset: Offset) {
+        self.partitions[partition].elect(epoch, end_offset);
+    }
+
+    /// Returns the timestamps of a stream, if it is a mirror's.
+    pub(crate) fn of_mirror(&mut self, stream: Stream) -> Option<&mut MirrorTimestamps> {
+        self.mirrors.get_mut(&stream)
+    }
+
+    /// Fills `self.sent` with the records of a batch, as its producer wrote them.
+    fn write_records(&mut self, batch: &ProduceBatch) {
+        let ProduceBatch {
+            producer,
+            records,
+            created,
+            first_record,
+            ..
+        } = *batch;
+        let partition = batch.partition.0;
+        let mirror = self.mirrors.get(&Stream {
+            producer,
+            partition,
+        });
+        let ProducerTimestamps {
+            clock,
+            unit,
+            spacing,
+            ..
+        } = self.producers[producer as usize].0;
+        self.sent.clear();
+        self.created.clear();
+        for index in 0..records as usize {
+            let copied = mirror.and_then(|mirror| mirror.of(first_record + index as u64));
+            let timestamp = copied.unwrap_or_else(|| {
+                let created = record_created_at(created, spacing, records, index);
+                Timestamp {
+                    value: unit.timestamp(clock.read_ns(created)),
+                    created: clock_ms(created),
+                }
+            });
+            self.sent.push(SentRecord::at(index, timestamp.value));
+            self.created.push(timestamp.created);
+        }
+    }
+}
+
+/// Returns when record `index` of a batch was created, but no time before the start of the run.
+///
+/// The last record is created with the batch, and the others `spacing` apart before it.
+fn record_created_at(
+    created: SimTime,
+    spacing: SimDuration,
+    records: u32,
+    index: usize,
+) -> SimTime {
+    created - spacing * (u64::from(records) - 1 - index as u64)
+}
+
+impl Timestamps {
+    /// Checks the timestamps of a batch before a broker appends it at offset `base`. Does nothing
+    /// if the topic has no policy. Returns the largest timestamp, and its value with correct clocks and units.
+    ///
+    /// # Errors
+    /// Returns the error for the produce response. The broker must not append the batch.
+    pub(crate) fn check(
+        &mut self,
+        request: &ProduceBatch,
+        base: Offset,
+        broker: BrokerId,
+        now: SimTime,
+        monitor: &mut Monitor,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<LargestTimestamp>, ProduceError> {
+        let (index, producer) = (request.partition.index(), request.producer);
+        let topic = self.partitions[index].topic;
+        let Some(policy) = self.policies[topic] else {
+            return Ok(None);
+        };
+        let clock = self.broker_clocks[broker].read_ms(now);
+        self.write_records(request);
+        let (_, compression) = self.producers[producer as usize];
+        let batch = SentBatch::new(compression, &self.sent);
+        self.added.clear();
+        let result = append(&policy, &batch, base, clock, &mut self.added);
+        let append = Append {
+            policy: &policy,
+            batch: &batch,
+            base_offset: base,
+            clock,
+            stored: result.as_ref().ok(),
+            added: &self.added,
+        };
+        let checked = append.check();
+        for (properties, holds) in [(checked.held, true), (checked.violated, false)] {
+            for property in properties.iter() {
+                monitor.record(request.partition, property, holds, now, observer);
+            }
+        }
+        match result {
+            Ok(stored) => {
+                self.accepted = Some(Accepted {
+                    stored,
+                    policy,
+                    clock,
+                });
+                let largest = self.added.iter().map(|it| it.timestamp).max();
+                let correct = match policy.timestamp_type {
+                    _ if largest == Some(NO_TIMESTAMP) => largest,
+                    TimestampType::LogAppendTime => Some(clock_ms(now)),
+                    TimestampType::CreateTime => self.created.iter().max().copied(),
+                };
+                Ok(largest
+                    .zip(correct)
+                    .map(|(stored, correct)| LargestTimestamp { stored, correct }))
+            }
+            Err(error) => {
+                let records_rejected = request.records.into();
+                let stats = TimestampStats {
+                    batches_rejected: 1,
+                    records_rejected,
+                    ..TimestampStats::of_sent(&self.sent, clock)
+                };
+                monitor
+                    .stats
+                    .add_timestamps(topic, Some(request.producer), &stats);
+                self.report(
+                    request,
+                    &policy,
+                    clock,
+                    BatchOutcome::Rejected(&error),
+                    now,
+                    observer,
+                );
+                Err(error.produce_error())
+            }
+        }
+    }
+
+    /// Counts an appended batch, checks the timestamp properties and calls the observer. Does
+    /// nothing if the topic has no policy.
+    pub(crate) fn appended(
+        &mut self,
+        request: &ProduceBatch,
+        leader: &Replica,
+        now: SimTime,
+        monitor: &mut Monitor,
+        observer: &mut dyn Observer,
+    ) {
+        let index = request.partition.index();
+        let mut record =
+            |it, holds: bool| monitor.record(request.partition, it, holds, now, observer);
+        let Some(Accepted {
+            stored,
+            policy,
+            clock,
+        }) = &self.accepted.take()
+        else {
+            if self.policies[self.partitions[index].topic].is_some() {
+                record(Property::RejectedLeavesLog, false);
+            }
+            return;
+        };
+        // The broker's own log has only offsets, which must agree with the added records.
+        record(
+            Property::WholeBatch,
+            leader.log().log_end_offset == stored.end_offset,
+        );
+        let timestamps = self.added.iter().map(|it| Timestamp {
+            value: it.timestamp,
+            created: self.created[it.index],
+        });
+        // A leader that was replaced writes to a log that nobody else has.
+        let is_current = leader.leader_epoch() >= self.partitions[index].epoch;
+        for mirror in self
+            .mirrors
+            .values_mut()
+            .filter(|mirror| mirror.source == index && is_current)
+        {
+            mirror.store(stored.base_offset, timestamps.clone());
+        }
+        let times = &mut self.partitions[index];
+        let before = times.marks.back().copied().filter(|_| is_current);
+        let mut running_max = before.map_or(TimeMs::MIN, |mark| mark.running_max);
+        let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
+        let records = u64::from(request.records);
+        let mut stats = TimestampStats {
+            batches_accepted: 1,
+            records_accepted: records,
+            records_overwritten: if is_log_append_time { records } else { 0 },
+            ..TimestampStats::of_sent(&self.sent, *clock)
+        };
+        for Timestamp { value, created } in timestamps {
+            stats.add_record(value, created, running_max);
+            if value != NO_TIMESTAMP {
+                running_max = running_max.max(value);
+            }
+        }
+        if let (true, Some((last, epoch))) =
+            (is_log_append_time, before.and_then(|mark| mark.appended))
+        {
+            let holds = log_append_time_is_monotonic(last, stored.max_timestamp);
+            if epoch == times.epoch {
+                record(Property::LogAppendTimeMonotonic, holds);
+                stats.append_time_back_in_epoch = (!holds).into();
+            } else {
+                stats.append_time_back_across_epochs = (!holds).into();
+            }
+        }
+        let appended = is_log_append_time.then_some((stored.max_timestamp, times.epoch));
+        if is_current {
+            times.push(
+                Mark {
+                    end_offset: stored.end_offset,
+                    running_max,
+                    appended,
+                },
+                leader.log().high_watermark,
+            );
+        }
+        monitor
+            .stats
+            .add_timestamps(times.topic, Some(request.producer), &stats);
+        self.report(
+            request,
+            policy,
+            *clock,
+            BatchOutcome::Appended(stored),
+            now,
+            observer,
+        );
+    }
+
+    fn report(
+        &self,
+        request: &ProduceBatch,
+        policy: &TimestampPolicy,
+        broker_clock: TimeMs,
+        outcome: BatchOutcome<'_>,
+        at: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let (_, compression) = self.producers[request.producer as usize];
+        observer.emit(
+            at,
+            Event::Timestamps(TimestampCheck {
+                partition: request.partition.index(),
+                policy,
+                broker_clock,
+                created: &self.created,
+                batch: SentBatch::new(compression, &self.sent),
+                outcome,
+            }),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mark(end_offset: Offset, running_max: TimeMs) -> Mark {
+        Mark {
+            end_offset,
+            running_max,
+            appended: None,
+        }
+    }
+
+    #[test]
+    fn committed_and_truncated_marks_are_dropped() {
+        let mut times = PartitionTimestamps::default();
+        for (end, max) in [(1, 10), (2, 20), (3, 20), (4, 30)] {
+            times.push(mark(end, TimeMs(max)), 2);
+        }
+        let ends = |times: &PartitionTimestamps| -> Vec<Offset> {
+            times.marks.iter().map(|mark| mark.end_offset).collect()
+        };
+        assert_eq!(ends(&times), [2, 3, 4]);
+        times.elect(1, 3);
+        assert_eq!((ends(&times), times.epoch), (vec![2, 3], 1));
+        assert_eq!(times.marks.back().unwrap().running_max, TimeMs(20));
+    }
+
+    #[test]
+    fn the_last_record_is_created_with_its_batch() {
+        let created_at = |index| {
+            record_created_at(
+                SimTime::from_millis(25),
+                SimDuration::from_millis(10),
+                4,
+                index,
+            )
+            .as_millis()
+        };
+        assert_eq!(
+            [created_at(0), created_at(1), created_at(2), created_at(3)],
+            [0, 5, 15, 25]
+        );
+    }
+}

@@ -1,0 +1,124 @@
+//! The true state of the brokers and links: who leads a partition, and what its logs hold.
+
+use std::ops::Range;
+
+use crate::hardware::machine::Machine;
+use crate::hardware::network::Network;
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::node::{Broker, Config, Host, Replica};
+use crate::protocol::{History, LogOffsets, Offset, ReplicaSlot, TermId};
+
+/// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
+/// when it stops, so its state alone cannot tell.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LatestLeader {
+    slot: ReplicaSlot,
+    epoch: i32,
+    /// Its log when it resigned; `None` while it leads.
+    final_log: Option<LeaderLog>,
+}
+
+/// The log against which the lag of a follower is measured.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LeaderLog {
+    start: Offset,
+    offsets: LogOffsets,
+    term: TermId,
+}
+
+impl From<&Replica> for LeaderLog {
+    #[inline]
+    fn from(leader: &Replica) -> Self {
+        LeaderLog {
+            start: leader.log_start_offset(),
+            offsets: leader.log(),
+            term: leader.term(),
+        }
+    }
+}
+
+impl LatestLeader {
+    /// Takes a replica of the partition that has begun or ceased to lead.
+    pub(crate) fn update(&mut self, replica: &Replica) {
+        let (slot, epoch) = (replica.slot(), replica.leader_epoch());
+        if replica.state().is_leading() && (epoch >= self.epoch || slot == self.slot) {
+            *self = LatestLeader {
+                slot,
+                epoch,
+                final_log: None,
+            };
+        } else if slot == self.slot {
+            self.final_log = Some(replica.into());
+        }
+    }
+}
+
+/// Read access to the brokers, their machines and the network.
+pub(crate) struct View<'a> {
+    pub config: &'a Config,
+    pub history: &'a History,
+    pub brokers: &'a [Broker],
+    pub machines: &'a [Machine],
+    pub network: &'a Network,
+    /// By partition.
+    pub leaders: &'a [LatestLeader],
+}
+
+impl<'a> View<'a> {
+    pub(crate) fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
+        self.replica_on(self.config.partitions[partition].hosts[slot])
+    }
+
+    pub(crate) fn replica_on(&self, host: Host) -> &'a Replica {
+        self.brokers[host.broker.index()].replica(host.replica)
+    }
+
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
+        (0..self.config.partitions.len() as u32).map(PartitionIndex)
+    }
+
+    /// Returns the replica that began to lead in the highest epoch, and its log as a leader.
+    #[inline]
+    pub(crate) fn latest_leader(&self, partition: PartitionIndex) -> (Host, LogOffsets) {
+        let latest = &self.leaders[partition.index()];
+        let host = self.config.partitions[partition].hosts[latest.slot];
+        (host, self.latest_log(partition).offsets)
+    }
+
+    /// Returns the latest leader's log as a leader. What it loses after it has resigned brings no follower closer.
+    #[inline]
+    pub(crate) fn latest_log(&self, partition: PartitionIndex) -> LeaderLog {
+        let latest = &self.leaders[partition.index()];
+        latest
+            .final_log
+            .unwrap_or_else(|| self.replica(partition, latest.slot).into())
+    }
+
+    /// Whether a replica acts as the leader, and its broker handles requests.
+    pub(crate) fn serves_as_leader(&self, host: Host) -> bool {
+        self.brokers[host.broker.index()].is_serving()
+            && !self.machines[host.broker.index()].is_paused()
+            && self.replica_on(host).state().is_leading()
+    }
+
+    /// Returns the offsets from the latest leader's log start offset to its high watermark.
+    pub(crate) fn committed(&self, partition: PartitionIndex) -> Range<Offset> {
+        let (leader, log) = self.latest_leader(partition);
+        self.replica_on(leader).log_start_offset()..log.high_watermark
+    }
+
+    /// Returns the number of records in the leader's log after the prefix that a follower shares with it.
+    #[inline]
+    pub(crate) fn follower_lag(&self, leader: LeaderLog, follower: &Replica) -> Offset {
+        let end = leader.offsets.log_end_offset;
+        let mut shared = follower.log().log_end_offset.min(end);
+        if leader.term != follower.term()
+            && let Some(offsets) = self
+                .history
+                .difference(leader.term, follower.term(), shared)
+        {
+            shared = offsets.start;
+        }
+        (end - shared.max(leader.start)).max(0)
+    }
+}

@@ -1,0 +1,130 @@
+//! Shows the consumers, mirrors and share groups to the monitor, which measures their lags.
+
+use super::{Cluster, view};
+use crate::clients::MirrorTask;
+use crate::engine::SimDuration;
+use crate::event::reader::ReaderPartition;
+use crate::event::{LagSample, Observer};
+use crate::hardware::scheduled::Scheduled;
+use crate::monitor::{Monitor, Readers};
+use crate::protocol::mirror::LagRule;
+
+/// Borrows the fields of [`Readers`], so that the monitor stays mutable.
+macro_rules! readers {
+    ($cluster:expr) => {
+        &Readers {
+            consumers: &$cluster.consumers,
+            share: &|id| $cluster.lag.share_groups[id.reader].view(id.index),
+        }
+    };
+}
+
+impl Cluster {
+    /// Names a consumer, mirror or share group that still has committed records to process, as in
+    /// `consumer c`.
+    pub(crate) fn reader_behind(&self) -> Option<String> {
+        let monitor = &self.environment.monitor;
+        monitor.reader_behind(&self.spec, view!(self), readers!(self), self.now())
+    }
+
+    #[inline(never)]
+    pub(super) fn measure_lags(&mut self) {
+        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        monitor.measure_lags(view!(self), readers!(self), now);
+    }
+
+    /// Schedules the first check and the first sample of the reported lags.
+    pub(super) fn start_lag_timers(&mut self) {
+        let lag = &self.spec.lag;
+        let (check, sample) = (lag.check_interval, lag.sample_interval);
+        if !(lag.mirrors.is_empty() && lag.share_groups.is_empty()) {
+            self.repeat(Scheduled::CheckLags, check);
+            if sample != check {
+                self.repeat(Scheduled::SampleLags, sample);
+            }
+        }
+    }
+
+    /// Schedules an event after `interval`, or earlier so that one falls on the end of the load.
+    /// None follows that one.
+    fn repeat(&mut self, event: Scheduled, interval: SimDuration) {
+        let (now, end) = (self.now(), self.spec.lag.last_sample);
+        if now < end {
+            self.environment
+                .scheduler
+                .schedule(end.min(now + interval), event);
+        }
+    }
+
+    /// Updates the summary of mirrors and share groups.
+    pub(super) fn check_lags(&mut self, observer: &mut dyn Observer) {
+        self.repeat(Scheduled::CheckLags, self.spec.lag.check_interval);
+        for task in 0..self.lag.mirrors.len() {
+            self.mirror(task, observer, MirrorTask::refresh);
+        }
+        self.share(observer, |groups, cx| {
+            groups.iter_mut().for_each(|it| it.refresh(cx))
+        });
+        let (now, lag) = (self.now(), &self.spec.lag);
+        let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
+        self.read_lags(observer, |monitor, samples, cycle, observer| {
+            monitor.stats.lag.record(now, samples, cycle);
+            if is_sample {
+                monitor.emit_lags(now, samples, observer);
+            }
+        });
+        let monitor = &mut self.environment.monitor;
+        monitor.summarise_lags(&self.spec, view!(self));
+        self.lag.copy_counters(&mut monitor.stats.lag);
+        self.lag.keep_batch_sizes(&mut self.arena.records);
+    }
+
+    pub(super) fn sample_lags(&mut self, observer: &mut dyn Observer) {
+        let now = self.now();
+        if now <= self.spec.end_of_load() {
+            self.repeat(Scheduled::SampleLags, self.spec.lag.sample_interval);
+            self.read_lags(observer, |monitor, samples, _, observer| {
+                monitor.emit_lags(now, samples, observer)
+            });
+        }
+    }
+
+    /// Calls `report` for each rule of each reader, with a sample of each of its partitions and the
+    /// time that it needs for one poll and its records.
+    fn read_lags(
+        &mut self,
+        observer: &mut dyn Observer,
+        report: impl Fn(&mut Monitor, &[LagSample<'_>], SimDuration, &mut dyn Observer),
+    ) {
+        for task in 0..self.lag.mirrors.len() {
+            self.mirror(task, observer, MirrorTask::take_empty_polls);
+        }
+        let (now, view, mut samples) = (self.now(), view!(self), Vec::new());
+        let monitor = &mut self.environment.monitor;
+        for (reader, spec) in self.spec.lag.share_groups.iter().enumerate() {
+            let group = &self.lag.share_groups[reader];
+            samples.extend(
+                (0..self.spec.topics[spec.topic].partitions.len()).map(|index| {
+                    let id = ReaderPartition { reader, index };
+                    monitor.sample_share(view, id, &spec.name, group.view(index), now)
+                }),
+            );
+            report(monitor, &samples, group.cycle(now), observer);
+            samples.clear();
+        }
+        for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
+            let tasks = &self.lag.mirrors[self.spec.lag.tasks_of(reader)];
+            for rule in 0..LagRule::ALL.len() {
+                samples.extend((0..spec.partitions.len()).map(|index| {
+                    let (id, state) = (
+                        ReaderPartition { reader, index },
+                        MirrorTask::sample(tasks, index),
+                    );
+                    monitor.sample_mirror(view, id, &spec.name, state, rule, now)
+                }));
+                report(monitor, &samples, tasks[0].cycle, observer);
+                samples.clear();
+            }
+        }
+    }
+}

@@ -1,0 +1,320 @@
+//! The operator, who takes the steps of an [operation](FaultSpec::is_operation).
+//!
+//! Like a script around Kafka's tools, it polls the controller's metadata and the brokers'
+//! processes, and runs commands. It knows none of Kafka's rules.
+
+use std::collections::VecDeque;
+
+use super::Cluster;
+use crate::engine::SimDuration;
+use crate::event::{Evidence, Observer};
+use crate::hardware::scheduled::Scheduled;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::broker::Disk;
+use crate::protocol::node::{Broker, Delay, IsrAuthor};
+use crate::spec::{FaultKind, FaultSpec, Wait};
+use crate::summary::OperationSummary;
+
+const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
+
+/// An operation that has begun.
+#[derive(Clone, Debug)]
+pub(super) struct Operator {
+    pub summary: OperationSummary,
+    work: Work,
+    /// Its next command waits for the cluster. The history does not count that time as a fault.
+    is_polling: bool,
+    /// A step is under way, so it will check the cluster again.
+    pub has_next_poll: bool,
+}
+
+impl Operator {
+    /// Whether a step is under way, or has not begun.
+    pub(crate) fn is_unfinished(&self) -> bool {
+        self.has_next_poll || self.work.commands_left() > 0
+    }
+
+    /// Returns the moves that have not begun, with their new replicas.
+    pub(crate) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerId>)] {
+        match &self.work {
+            Work::Restarts(_) => &[],
+            Work::Moves(work) => &work.pending,
+        }
+    }
+
+    /// Whether another broker follows the current one.
+    pub(crate) fn has_pending_brokers(&self) -> bool {
+        matches!(&self.work, Work::Restarts(work) if work.brokers.len() > 1)
+    }
+}
+
+#[derive(Clone, Debug)]
+enum Work {
+    Restarts(Restarts),
+    Moves(Moves),
+}
+
+#[derive(Clone, Debug)]
+struct Restarts {
+    spec: Box<FaultSpec>,
+    /// The current broker, followed by the later ones.
+    brokers: VecDeque<BrokerId>,
+    phase: Phase,
+    /// The `shutdown.time` of the current broker, if the operator has shut it down.
+    closing: SimDuration,
+    /// The partition that was unhealthy at the last poll. The next poll checks it first.
+    unhealthy: u32,
+}
+
+/// The state of the current broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Stopping,
+    Down,
+    Started,
+}
+
+#[derive(Clone, Debug)]
+struct Moves {
+    concurrency: usize,
+    /// The partitions that the controller has not accepted yet, with their new replicas.
+    pending: Vec<(PartitionIndex, Vec<BrokerId>)>,
+    moving: Vec<(PartitionIndex, Vec<BrokerId>)>,
+}
+
+impl Work {
+    /// Returns the number of brokers that it will still start, or of moves that it will request.
+    fn commands_left(&self) -> usize {
+        match self {
+            Work::Restarts(work) => work.brokers.len() - usize::from(work.phase == Phase::Started),
+            Work::Moves(work) => work.pending.len(),
+        }
+    }
+
+    /// Whether the next step waits for the cluster, not for a fixed time.
+    fn waits_for_cluster(&self) -> bool {
+        match self {
+            Work::Restarts(work) => matches!(
+                (work.phase, work.spec.wait),
+                (Phase::Started, Wait::FullIsr)
+            ),
+            Work::Moves(_) => true,
+        }
+    }
+}
+
+impl Cluster {
+    /// Gives the fault with this index an operator. A restart handles the `brokers` in order.
+    pub(super) fn begin_operation(&mut self, index: u32, spec: &FaultSpec, brokers: &[BrokerId]) {
+        let targets = &spec.reassignment.targets;
+        let (unit, steps, work) = match spec.reassignment.concurrency {
+            None => {
+                let work = Restarts {
+                    spec: Box::new(spec.clone()),
+                    brokers: brokers.iter().copied().collect(),
+                    phase: Phase::Stopping,
+                    closing: SimDuration::ZERO,
+                    unhealthy: 0,
+                };
+                ("broker", brokers.len(), Work::Restarts(work))
+            }
+            Some(concurrency) => {
+                let pending = targets.iter().map(|(&partition, ids)| {
+                    let replicas = ids.iter().map(|&id| self.spec.broker_index(id));
+                    (self.spec.partition_index(partition), replicas.collect())
+                });
+                let work = Moves {
+                    concurrency,
+                    pending: pending.collect(),
+                    moving: Vec::new(),
+                };
+                ("partition", targets.len(), Work::Moves(work))
+            }
+        };
+        let summary = OperationSummary {
+            name: spec.name.clone(),
+            unit,
+            steps,
+            steps_completed: 0,
+            skipped: spec.reassignment.skipped,
+            started: self.now(),
+            finished: None,
+        };
+        self.operators.insert(
+            index,
+            Operator {
+                summary,
+                work,
+                is_polling: false,
+                has_next_poll: false,
+            },
+        );
+    }
+
+    /// Takes the steps that are due, and schedules the next poll. Returns true once: when the
+    /// operator has run its last command, which ends the fault.
+    pub(super) fn operate(&mut self, index: u32, observer: &mut dyn Observer) -> bool {
+        let mut operator = self
+            .operators
+            .remove(&index)
+            .expect("the operation has begun");
+        let Operator {
+            summary,
+            work,
+            is_polling,
+            has_next_poll,
+        } = &mut operator;
+        let (commands, completed) = (work.commands_left(), &mut summary.steps_completed);
+        let delay = match work {
+            Work::Restarts(work) => self.restart_brokers(work, completed, observer),
+            Work::Moves(work) => self.move_partitions(work, completed, observer),
+        };
+        self.propagate(observer);
+        let now = self.now();
+        *has_next_poll = delay.is_some();
+        if let Some(delay) = delay {
+            let scheduler = &mut self.environment.scheduler;
+            scheduler.schedule(now + delay, Scheduled::OperatorStep(index));
+        }
+        summary.finished = (summary.steps_completed == summary.steps).then_some(now);
+        let left = work.commands_left();
+        let polls = left > 0 && work.waits_for_cluster();
+        if *is_polling && (!polls || left < commands) {
+            *is_polling = false;
+            observer.emit(now, Evidence::DisturbanceBegan);
+        }
+        if polls && !*is_polling {
+            *is_polling = true;
+            observer.emit(now, Evidence::DisturbanceEnded);
+        }
+        self.operators.insert(index, operator);
+        commands > 0 && left == 0
+    }
+
+    /// Returns the time until the next step; `None` if no other broker follows.
+    fn restart_brokers(
+        &mut self,
+        work: &mut Restarts,
+        completed: &mut usize,
+        observer: &mut dyn Observer,
+    ) -> Option<SimDuration> {
+        loop {
+            let id = *work.brokers.front()?;
+            match (work.phase, work.spec.wait) {
+                (Phase::Stopping, _) => {
+                    if !self.stop_broker(id, work, observer) {
+                        return Some(POLL_INTERVAL);
+                    }
+                    work.phase = Phase::Down;
+                    return Some(
+                        std::mem::take(&mut work.closing)
+                            + work.spec.restart_after.unwrap_or_default(),
+                    );
+                }
+                (Phase::Down, wait) => {
+                    self.broker(id, observer, Broker::start);
+                    work.phase = Phase::Started;
+                    if let (Wait::Fixed(wait), 2..) = (wait, work.brokers.len()) {
+                        return Some(wait);
+                    }
+                }
+                (Phase::Started, Wait::FullIsr)
+                    if !self.brokers[id].is_serving()
+                        || self.find_unhealthy(&mut work.unhealthy) =>
+                {
+                    return Some(POLL_INTERVAL);
+                }
+                (Phase::Started, _) => {
+                    work.brokers.pop_front();
+                    work.phase = Phase::Stopping;
+                    *completed += 1;
+                    if self.is_settling {
+                        return None;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Tells a broker to stop, unless it is stopping already. Returns whether it has no process.
+    fn stop_broker(
+        &mut self,
+        id: BrokerId,
+        work: &mut Restarts,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        let spec = &work.spec;
+        let begins = self.broker(id, observer, |broker, cx| {
+            if spec.crashes {
+                broker.crash(Disk::Kept, None, cx)
+            } else {
+                broker.shut_down(None, cx)
+            }
+        });
+        if begins {
+            self.last_fault = Some(self.now());
+            let broker = self.spec.brokers[id].id;
+            observer.emit(self.now(), Evidence::StoppedByFault { broker });
+        }
+        if begins && !spec.crashes {
+            work.closing = self.environment.machines[id].draw(Delay::Shutdown);
+        }
+        let is_down = !self.brokers[id].is_running();
+        if is_down && spec.kind == FaultKind::BrokerReplacement {
+            self.broker(id, observer, Broker::replace_disk);
+        }
+        is_down
+    }
+
+    /// Moves `cursor` to the next partition that is offline or under-replicated, and returns
+    /// whether there is one. Replicas that a reassignment adds do not count.
+    fn find_unhealthy(&self, cursor: &mut u32) -> bool {
+        let is_unhealthy = |&partition: &u32| {
+            let state = self.controller.state().partition(PartitionIndex(partition));
+            state.is_some_and(|state| {
+                let is_missing = |id| !state.isr.contains(id) && !state.adding.contains(id);
+                state.leader.is_none() || state.replicas.iter().any(is_missing)
+            })
+        };
+        let count = self.config.partitions.len() as u32;
+        let found = (*cursor..count).chain(0..*cursor).find(is_unhealthy);
+        *cursor = found.unwrap_or(0);
+        found.is_some()
+    }
+
+    /// Returns the time until the next poll; `None` if nothing is left to wait for. A move that the
+    /// controller refuses is tried again. One that another fault cancels does not complete.
+    fn move_partitions(
+        &mut self,
+        work: &mut Moves,
+        completed: &mut usize,
+        observer: &mut dyn Observer,
+    ) -> Option<SimDuration> {
+        work.moving.retain(|(partition, target)| {
+            let state = self.controller.state().partition(*partition);
+            let Some(state) = state.filter(|state| !state.is_reassigning()) else {
+                return true;
+            };
+            let has_target = state.replicas.len() == target.len()
+                && target.iter().all(|id| state.replicas.contains(id));
+            *completed += usize::from(has_target);
+            false
+        });
+        if self.is_settling {
+            return (!work.moving.is_empty()).then_some(POLL_INTERVAL);
+        }
+        let count = (work.concurrency - work.moving.len()).min(work.pending.len());
+        if count > 0 {
+            self.controller(observer, |node, cx| {
+                node.administer_as(IsrAuthor::REASSIGNMENT, cx, |controller| {
+                    let accepted = work.pending.extract_if(..count, |(partition, target)| {
+                        controller.reassign(*partition, target).is_ok()
+                    });
+                    work.moving.extend(accepted);
+                    true
+                })
+            });
+        }
+        (work.pending.len() + work.moving.len() > 0).then_some(POLL_INTERVAL)
+    }
+}

@@ -1,0 +1,48 @@
+//! Replication throttles: their settings at the start of a run, and their totals at the end.
+
+use super::Cluster;
+use crate::engine::SimTime;
+use crate::event::{Evidence, Observer};
+use crate::protocol::controller::BrokerId;
+use crate::spec::ThrottleSide;
+use crate::summary::ThrottleUsage;
+
+impl Cluster {
+    pub(super) fn set_throttles(&mut self) {
+        let (spec, partitions) = (&self.spec, &self.config.partitions);
+        for (id, broker) in (0..).map(BrokerId).zip(&mut self.brokers) {
+            for side in ThrottleSide::ALL {
+                broker.set_throttle_rate(side, spec.replication.throttled_rate(side));
+            }
+            for entry in &spec.brokers[id].throttled_replicas {
+                let selected = spec.select_partitions(entry.topic, entry.partition);
+                let hosts = selected.flat_map(|partition| &partitions[partition as usize].hosts);
+                for host in hosts.filter(|host| host.broker == id) {
+                    broker.throttle_replica(entry.side, host.replica);
+                }
+            }
+            broker.warm_up_quota(&self.config);
+        }
+    }
+
+    /// Returns the throttles that have held back replicas.
+    pub(super) fn throttle_usages(&self) -> Vec<ThrottleUsage> {
+        let brokers = self.brokers.iter().zip(&self.spec.brokers);
+        let usages = brokers.flat_map(|(broker, spec)| {
+            ThrottleSide::ALL.map(|side| ThrottleUsage {
+                broker: spec.id,
+                side,
+                limited_ns: broker.throttled_time(side).as_nanos(),
+            })
+        });
+        usages.filter(|usage| usage.limited_ns > 0).collect()
+    }
+
+    /// Reports the replicas that a throttle keeps from fetching. They are behind, not stuck.
+    pub(crate) fn report_throttled(&self, now: SimTime, observer: &mut dyn Observer) {
+        for partition in self.brokers.iter().flat_map(|it| it.throttled_partitions()) {
+            let partition = partition.0;
+            observer.emit(now, Evidence::Throttled { partition });
+        }
+    }
+}
