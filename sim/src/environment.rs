@@ -8,7 +8,7 @@ use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::event::reader::{
     MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
-use crate::event::{self, Observer};
+use crate::event::{Event, Observer};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Envelope, MessageId, Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
@@ -17,7 +17,7 @@ use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
-    Effects, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
+    Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal, Timer,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
 use crate::summary::{ProducerCount, TimestampStats};
@@ -108,7 +108,7 @@ impl Environment {
 
     /// Emits an event that only a trace of messages needs.
     #[inline]
-    pub(crate) fn trace(&self, event: event::Event<'_>, observer: &mut dyn Observer) {
+    pub(crate) fn trace(&self, event: Event<'_>, observer: &mut dyn Observer) {
         if self.monitor.interest.messages {
             observer.emit(self.scheduler.now(), event);
         }
@@ -137,7 +137,7 @@ impl Environment {
             let (message, departs) = (self.network.describe(id), at);
             observer.emit(
                 self.scheduler.now(),
-                event::Event::MessageSent { message, departs },
+                Event::MessageSent { message, departs },
             );
         }
         match arrives {
@@ -154,10 +154,10 @@ impl Environment {
         if self.monitor.interest.messages {
             let message = self.network.describe_as(u32::MAX, envelope);
             let departs = self.scheduler.now();
-            observer.emit(departs, event::Event::MessageSent { message, departs });
+            observer.emit(departs, Event::MessageSent { message, departs });
             observer.emit(
                 departs,
-                event::Event::MessageArrived {
+                Event::MessageArrived {
                     message,
                     is_deferred: false,
                 },
@@ -259,9 +259,9 @@ impl NodeEffects<'_> {
 
     /// Passes an event to the monitor, and applies its effect on the environment.
     #[inline(never)]
-    fn report(&mut self, event: &node::Event<'_>) {
+    fn report(&mut self, event: &NodeEvent<'_>) {
         let now = self.now();
-        if let node::Event::BecameLeader(replica) | node::Event::Resigned(replica) = event {
+        if let NodeEvent::BecameLeader(replica) | NodeEvent::Resigned(replica) = event {
             self.environment.leaders[replica.partition()].update(replica);
         }
         let Environment {
@@ -284,11 +284,11 @@ impl NodeEffects<'_> {
             },
         );
         match (*event, timestamps) {
-            (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
+            (NodeEvent::Process(broker, BrokerChangeKind::Stopped), _) => {
                 self.environment.on_stopped(broker, self.observer)
             }
             (
-                node::Event::RetentionSkewed {
+                NodeEvent::RetentionSkewed {
                     partition,
                     early,
                     late,
@@ -308,12 +308,12 @@ impl NodeEffects<'_> {
                     .stats
                     .add_timestamps(timestamps.topic_of(partition.index()), None, &stats);
             }
-            (node::Event::Process(_, BrokerChangeKind::Started), _) => {
+            (NodeEvent::Process(_, BrokerChangeKind::Started), _) => {
                 for (connection, reset) in self.machine().resets.take().unwrap_or_default() {
                     self.respond(connection, reset, now);
                 }
             }
-            (node::Event::HighWatermark { replica, .. }, _) => {
+            (NodeEvent::HighWatermark { replica, .. }, _) => {
                 let Environment {
                     scheduler,
                     share_groups,
@@ -324,14 +324,14 @@ impl NodeEffects<'_> {
                     scheduler.schedule(now, Scheduled::Share(group, event));
                 }
             }
-            (node::Event::BecameLeader(replica), Some(timestamps)) => {
+            (NodeEvent::BecameLeader(replica), Some(timestamps)) => {
                 timestamps.elected(
                     replica.partition().index(),
                     replica.leader_epoch(),
                     replica.log().log_end_offset,
                 );
             }
-            (node::Event::Appended { replica, batch, .. }, Some(timestamps)) => {
+            (NodeEvent::Appended { replica, batch, .. }, Some(timestamps)) => {
                 timestamps.appended(batch, replica, now, monitor, self.observer);
             }
             _ => {}
@@ -390,7 +390,7 @@ impl Effects for NodeEffects<'_> {
             .schedule(at, Scheduled::Timer(self.node, timer));
     }
 
-    fn emit(&mut self, event: node::Event<'_>) {
+    fn emit(&mut self, event: NodeEvent<'_>) {
         if self.environment.monitor.tally(&event) {
             self.report(&event);
         }

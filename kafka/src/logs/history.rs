@@ -8,7 +8,7 @@ use isrlab_protocol::node::BrokerChangeKind;
 use serde::Serialize;
 
 use super::input::Entry;
-use super::line::{Author, Event, NO_LEADER, Offsets, Proposal, State};
+use super::line::{Author, LogEvent, NO_LEADER, Offsets, Proposal, State};
 use super::scan::{Ids, Name};
 
 /// Two nodes are assumed to log the same event within this many milliseconds.
@@ -213,10 +213,10 @@ pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
     }
     let (mut partitions, mut moves) = (HashMap::<_, Seen<'_>>::new(), Vec::new());
     for (index, entry) in entries.iter().enumerate() {
-        if let Event::Proposal(name, _) = &entry.event {
+        if let LogEvent::Proposal(name, _) = &entry.event {
             partitions.entry(name).or_default().proposal = Some(index);
         }
-        let Event::State(
+        let LogEvent::State(
             name,
             state @ State {
                 partition_epoch: Some(epoch),
@@ -240,7 +240,7 @@ pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
             Some(&(first_epoch, first, proposal)) if state.old_isr.is_some() => {
                 // The proposal for a later epoch also comes after this change.
                 let is_later = |&index: &usize| {
-                    let is_for_this = matches!(&entries[index].event, Event::Proposal(_, it) if Some(&it.to) == state.isr.as_ref());
+                    let is_for_this = matches!(&entries[index].event, LogEvent::Proposal(_, it) if Some(&it.to) == state.isr.as_ref());
                     first_epoch > *epoch
                         && !is_for_this
                         && entry.time_ms - entries[index].time_ms <= SAME_EVENT_MS
@@ -248,7 +248,7 @@ pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
                 let target = proposal.filter(is_later).unwrap_or(first);
                 // A controller logs some changes twice. Its own lines are in order.
                 let is_own =
-                    matches!(&entries[first].event, Event::State(_, it) if it.old_isr.is_some());
+                    matches!(&entries[first].event, LogEvent::State(_, it) if it.old_isr.is_some());
                 if !is_own && entry.time_ms - entries[target].time_ms <= SAME_EVENT_MS {
                     moves.push((index, target, *epoch));
                 }
@@ -274,10 +274,10 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     let (mut direct, mut confirming) = (HashSet::new(), HashSet::new());
     for entry in entries {
         match &entry.event {
-            Event::Proposal(_, proposal) if proposal.is_direct => {
+            LogEvent::Proposal(_, proposal) if proposal.is_direct => {
                 direct.insert(proposal.leader);
             }
-            Event::State(_, state) if state.author == Author::Leader => {
+            LogEvent::State(_, state) if state.author == Author::Leader => {
                 confirming.extend(state.leader)
             }
             _ => {}
@@ -288,7 +288,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     let mut refused = HashMap::new();
     for (index, entry) in entries.iter().enumerate() {
         match &entry.event {
-            Event::Proposal(
+            LogEvent::Proposal(
                 name,
                 Proposal {
                     leader, from, to, ..
@@ -306,13 +306,13 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                     outcomes.insert(earlier, Status::Confirmed);
                 }
             }
-            Event::Refusal(name, leader) => {
+            LogEvent::Refusal(name, leader) => {
                 if let Some((earlier, proposed)) = open.remove(&(name, *leader)) {
                     outcomes.insert(earlier, Status::Refused);
                     refused.insert((name, *leader), proposed);
                 }
             }
-            Event::State(
+            LogEvent::State(
                 name,
                 State {
                     leader: Some(leader),
@@ -340,16 +340,16 @@ impl History {
         let mut last_down = HashMap::new();
         for (index, entry) in entries.iter().enumerate() {
             match &entry.event {
-                Event::Proposal(name, proposal) => {
+                LogEvent::Proposal(name, proposal) => {
                     let status = outcomes.get(&index).copied().unwrap_or(Status::Proposed);
                     let partition = history.partition(name, &State::default(), entry);
                     history.propose(partition, proposal, status, entry);
                 }
-                Event::State(name, state) => {
+                LogEvent::State(name, state) => {
                     let partition = history.partition(name, state, entry);
                     history.apply(partition, state, entry);
                 }
-                &Event::Broker(broker, kind) => {
+                &LogEvent::Broker(broker, kind) => {
                     use BrokerChangeKind::{Fenced, ShuttingDown, Stopped};
                     // The controller and the broker both log an event. A shutdown has several lines.
                     let last = last_of_broker.insert(broker, (entry, kind));
@@ -369,10 +369,10 @@ impl History {
                         last_down.insert(broker, entry.time());
                     }
                 }
-                Event::Version(version) => {
+                LogEvent::Version(version) => {
                     history.versions.insert(version.clone());
                 }
-                Event::Refusal(..) | Event::Truncation(..) => {}
+                LogEvent::Refusal(..) | LogEvent::Truncation(..) => {}
             }
         }
         for partition in &mut history.partitions {

@@ -6,7 +6,7 @@ use std::io::{self, BufRead, Read};
 use std::path::PathBuf;
 
 use super::Error;
-use super::line::{Event, writer};
+use super::line::{LogEvent, writer};
 use super::message::{Groups, Message, hash};
 use super::pattern::{LEVELS, Matches};
 use super::scan::{Period, between, has_shape, parse_time};
@@ -38,7 +38,7 @@ pub(super) struct Entry {
     line: u64,
     /// Identifies the wording of the line.
     pub pattern: Option<usize>,
-    pub event: Event,
+    pub event: LogEvent,
 }
 
 impl Entry {
@@ -242,7 +242,7 @@ struct Record {
     /// See [`Entry::time_ms`].
     time_ms: i64,
     /// `None` if the line is malformed.
-    events: Option<Vec<Event>>,
+    events: Option<Vec<LogEvent>>,
     exception: Option<String>,
 }
 
@@ -390,7 +390,7 @@ impl Reader {
         };
         let (key, is_proposal) = match record.events.as_deref() {
             // Unlike a state, a proposal has no epoch that would reveal a copy.
-            Some([Event::Proposal(name, it)]) => {
+            Some([LogEvent::Proposal(name, it)]) => {
                 (hash((self.time, name, it.leader, &it.from, &it.to)), true)
             }
             _ => {

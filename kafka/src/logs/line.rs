@@ -13,7 +13,7 @@ pub const NO_LEADER: i32 = -1;
 
 /// The fact that a log line states.
 #[derive(Clone, Debug)]
-pub(crate) enum Event {
+pub(crate) enum LogEvent {
     Proposal(Name, Proposal),
     /// The last proposal of this leader failed.
     Refusal(Name, i32),
@@ -161,11 +161,11 @@ fn named_partition(line: &str) -> Option<Name> {
     })
 }
 
-fn state_in(line: &str, state: State) -> Option<Vec<Event>> {
-    Some(vec![Event::State(named_partition(line)?, state)])
+fn state_in(line: &str, state: State) -> Option<Vec<LogEvent>> {
+    Some(vec![LogEvent::State(named_partition(line)?, state)])
 }
 
-pub(crate) fn proposal(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn proposal(line: &str) -> Option<Vec<LogEvent>> {
     let (name, leader) = partition_and_leader(line)?;
     let (from, rest) = ids(after(after(line, "ing ISR ")?, "from ")?)?;
     let (to, rest) = ids(rest.strip_prefix(" to ")?)?;
@@ -179,7 +179,7 @@ pub(crate) fn proposal(line: &str) -> Option<Vec<Event>> {
     };
     // Later versions end the sentence of a removal, and do not log an expansion.
     let is_direct = to.len() > from.len() || !rest.starts_with('.');
-    Some(vec![Event::Proposal(
+    Some(vec![LogEvent::Proposal(
         name,
         Proposal {
             leader,
@@ -191,7 +191,7 @@ pub(crate) fn proposal(line: &str) -> Option<Vec<Event>> {
     )])
 }
 
-pub(crate) fn isr_updated(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn isr_updated(line: &str) -> Option<Vec<LogEvent>> {
     let (name, leader) = partition_and_leader(line)?;
     let (isr, rest) = ids(after(after(line, "ISR updated")?, "to ")?)?;
     let state = State {
@@ -203,28 +203,28 @@ pub(crate) fn isr_updated(line: &str) -> Option<Vec<Event>> {
         author: Author::Leader,
         ..State::default()
     };
-    Some(vec![Event::State(name, state)])
+    Some(vec![LogEvent::State(name, state)])
 }
 
 /// A leader reports that its ISR change failed. If it retries, the proposal is still open.
-pub(crate) fn refused(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn refused(line: &str) -> Option<Vec<LogEvent>> {
     let (name, leader) = partition_and_leader(line)?;
     let is_final = !line.contains("Retrying");
     Some(Vec::from_iter(
-        is_final.then_some(Event::Refusal(name, leader)),
+        is_final.then_some(LogEvent::Refusal(name, leader)),
     ))
 }
 
 /// A controller reports that it rejected an ISR change.
-pub(crate) fn rejected(line: &str) -> Option<Vec<Event>> {
-    Some(vec![Event::Refusal(
+pub(crate) fn rejected(line: &str) -> Option<Vec<LogEvent>> {
+    Some(vec![LogEvent::Refusal(
         named_partition(line)?,
         id_after(line, "from node ")?,
     )])
 }
 
 /// A broker becomes leader or follower. A follower names its leader from Kafka 3.3 on.
-pub(crate) fn role_change(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
     let broker = writer(line)?;
     let epoch = field(line, &["at leader epoch ", "at Leader Epoch "], id)?;
     // A broker that has skipped an epoch does not know the previous leader.
@@ -277,12 +277,12 @@ fn printed_state(line: &str) -> Option<State> {
 }
 
 /// A broker gets a new state in the same leader epoch.
-pub(crate) fn same_role(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn same_role(line: &str) -> Option<Vec<LogEvent>> {
     state_in(line, printed_state(line)?)
 }
 
 /// A controller creates a partition. A KRaft controller also logs this when it loads its metadata.
-pub(crate) fn created(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn created(line: &str) -> Option<Vec<LogEvent>> {
     let state = match field(line, &["assigned replicas "], list) {
         None => printed_state(line)?,
         replicas => State {
@@ -295,7 +295,7 @@ pub(crate) fn created(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A ZooKeeper controller has chosen a leader and an ISR.
-pub(crate) fn leader_and_isr(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn leader_and_isr(line: &str) -> Option<Vec<LogEvent>> {
     let is_failover =
         line.contains("from OfflinePartition") || line.contains("for offline partition");
     let state = State {
@@ -308,7 +308,7 @@ pub(crate) fn leader_and_isr(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A controller found no leader for an offline partition.
-pub(crate) fn offline(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn offline(line: &str) -> Option<Vec<LogEvent>> {
     state_in(
         line,
         State {
@@ -319,7 +319,7 @@ pub(crate) fn offline(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A partition that was online keeps its leader if an election fails.
-pub(crate) fn election_failed(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn election_failed(line: &str) -> Option<Vec<LogEvent>> {
     if line.contains("from OfflinePartition to OnlinePartition") {
         offline(line)
     } else {
@@ -327,7 +327,7 @@ pub(crate) fn election_failed(line: &str) -> Option<Vec<Event>> {
     }
 }
 
-pub(crate) fn unclean_election(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn unclean_election(line: &str) -> Option<Vec<LogEvent>> {
     let leader = Some(id_after(line, "Elect leader ")?);
     state_in(
         line,
@@ -345,7 +345,7 @@ fn new_value<T>(line: &str, name: &str, parse: fn(&str) -> Option<T>) -> Option<
 }
 
 /// A KRaft controller at DEBUG accepts a proposal: `t-0 to [1, 2].`, from 4.x on `t-0. isr: [1] -> [1, 2], …`.
-pub(crate) fn isr_altered(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn isr_altered(line: &str) -> Option<Vec<LogEvent>> {
     let state = State {
         isr: Some(new_value(line, " isr: ", list).or_else(|| field(line, &[" to "], list))?),
         old_isr: field(line, &[" isr: "], list),
@@ -358,7 +358,7 @@ pub(crate) fn isr_altered(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A KRaft controller logs the fields that change: `isr: [1, 2] -> [1], leader: 2 -> 1, …`.
-pub(crate) fn partition_change(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn partition_change(line: &str) -> Option<Vec<LogEvent>> {
     let state = State {
         topic_id: topic_id(line),
         replicas: new_value(line, " replicas: ", list),
@@ -376,7 +376,7 @@ pub(crate) fn partition_change(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A record of the metadata log, as Kafka's tools print it. It has the topic's id, not its name.
-pub(crate) fn record(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn record(line: &str) -> Option<Vec<LogEvent>> {
     let name = Name {
         topic: between(line, "\"topicId\":\"", "\"")?.to_owned(),
         number: id_after(line, "\"partitionId\":")?.try_into().ok()?,
@@ -388,11 +388,11 @@ pub(crate) fn record(line: &str) -> Option<Vec<Event>> {
         leader: id_after(line, "\"leader\":").filter(|&leader| leader >= NO_LEADER),
         ..State::default()
     };
-    Some(vec![Event::State(name, state)])
+    Some(vec![LogEvent::State(name, state)])
 }
 
 /// Leaves out KRaft's own log, and a replica that moves between the disks of a broker.
-fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Option<Vec<Event>> {
+fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Option<Vec<LogEvent>> {
     let others = [
         "__cluster_metadata",
         "ReplicaAlterLogDirsThread",
@@ -408,20 +408,23 @@ fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Optio
         high_watermark: offset(line, "below high watermark "),
         is_routine,
     };
-    Some(vec![Event::Truncation(named_partition(line)?, truncation)])
+    Some(vec![LogEvent::Truncation(
+        named_partition(line)?,
+        truncation,
+    )])
 }
 
-pub(crate) fn fetcher_truncates(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn fetcher_truncates(line: &str) -> Option<Vec<LogEvent>> {
     let to = offset(line, "offset=").or_else(|| offset(line, "high watermark "))?;
     truncation(line, None, to, true)
 }
 
-pub(crate) fn log_truncates(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn log_truncates(line: &str) -> Option<Vec<LogEvent>> {
     truncation(line, None, offset(line, " to offset ")?, false)
 }
 
 /// A fetch offset is out of range. The follower truncates only if it is ahead of its leader.
-pub(crate) fn offset_reset(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn offset_reset(line: &str) -> Option<Vec<LogEvent>> {
     match offset(line, "'s latest offset ") {
         Some(to) => truncation(line, offset(line, " from "), to, false),
         None => Some(Vec::new()),
@@ -430,39 +433,39 @@ pub(crate) fn offset_reset(line: &str) -> Option<Vec<Event>> {
 
 /// Controllers name the broker in the message, and brokers name themselves in its prefix. Other
 /// components use some of the same words.
-fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<Event>> {
+fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>> {
     let broker = writer(line).or_else(|| id_after(line, " broker "));
     Some(Vec::from_iter(
-        broker.map(|broker| Event::Broker(broker, kind)),
+        broker.map(|broker| LogEvent::Broker(broker, kind)),
     ))
 }
 
-pub(crate) fn started(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn started(line: &str) -> Option<Vec<LogEvent>> {
     broker(line, BrokerChangeKind::Started)
 }
 
-pub(crate) fn registered(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn registered(line: &str) -> Option<Vec<LogEvent>> {
     broker(line, BrokerChangeKind::Registered)
 }
 
-pub(crate) fn unfenced(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn unfenced(line: &str) -> Option<Vec<LogEvent>> {
     broker(line, BrokerChangeKind::Unfenced)
 }
 
-pub(crate) fn fenced(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn fenced(line: &str) -> Option<Vec<LogEvent>> {
     broker(line, BrokerChangeKind::Fenced)
 }
 
-pub(crate) fn shuts_down(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn shuts_down(line: &str) -> Option<Vec<LogEvent>> {
     broker(line, BrokerChangeKind::ShuttingDown)
 }
 
-pub(crate) fn stopped(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn stopped(line: &str) -> Option<Vec<LogEvent>> {
     broker(line, BrokerChangeKind::Stopped)
 }
 
 /// A ZooKeeper controller lists the brokers whose sessions ended or began. A bounced broker did both.
-pub(crate) fn sessions(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn sessions(line: &str) -> Option<Vec<LogEvent>> {
     let lists = [
         ("deleted brokers: ", BrokerChangeKind::Fenced),
         ("bounced brokers: ", BrokerChangeKind::Fenced),
@@ -471,19 +474,21 @@ pub(crate) fn sessions(line: &str) -> Option<Vec<Event>> {
     ];
     let events = lists.into_iter().flat_map(|(mark, kind)| {
         let brokers = between(line, mark, ", ").and_then(list).unwrap_or_default();
-        brokers.into_iter().map(move |id| Event::Broker(id, kind))
+        brokers
+            .into_iter()
+            .map(move |id| LogEvent::Broker(id, kind))
     });
     Some(events.collect())
 }
 
 /// `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
-pub(crate) fn version(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn version(line: &str) -> Option<Vec<LogEvent>> {
     let rest = after(line, "Kafka version")?.trim_start_matches([' ', ':']);
     let version = rest
         .split([' ', '"', '\\'])
         .next()
         .filter(|text| number(text).is_some());
     Some(Vec::from_iter(
-        version.map(|text| Event::Version(text.to_owned())),
+        version.map(|text| LogEvent::Version(text.to_owned())),
     ))
 }

@@ -7,10 +7,10 @@ use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
-use super::line::{self, Event};
+use super::line::{self, LogEvent};
 
 /// Returns `None` if the line is malformed.
-type Parser = fn(&str) -> Option<Vec<Event>>;
+type Parser = fn(&str) -> Option<Vec<LogEvent>>;
 
 /// A fragment of each line that reports an event, and its parser. The first matching row wins.
 const EVENTS: &[(&str, Parser)] = &[
@@ -116,7 +116,7 @@ const LEVEL_FIELDS: [&str; 3] = ["level\":\"", "level\": \"", "level="];
 /// A search pattern, with its index in [`EVENTS`] or [`LEVELS`].
 #[derive(Clone, Copy)]
 enum Fragment {
-    Event(usize),
+    LogEvent(usize),
     Notable,
     Level(usize),
     LevelField(usize),
@@ -126,7 +126,7 @@ enum Fragment {
 static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
     let mut all = Vec::new();
     for (index, (text, _)) in EVENTS.iter().enumerate() {
-        all.push((text.to_string(), Fragment::Event(index)));
+        all.push((text.to_string(), Fragment::LogEvent(index)));
     }
     all.extend(
         NOTABLE
@@ -171,7 +171,7 @@ impl Matches {
                 matches.position = found.start();
             }
             match fragments[found.pattern()] {
-                Fragment::Event(index) => matches.pattern = lowest(matches.pattern, index),
+                Fragment::LogEvent(index) => matches.pattern = lowest(matches.pattern, index),
                 Fragment::Notable => matches.is_message = true,
                 Fragment::LevelField(index) => matches.level = lowest(matches.level, index),
                 // The first level in a line is its own. `UNKNOWN_SERVER_ERROR` is no level.
@@ -188,7 +188,7 @@ impl Matches {
     }
 
     /// Returns the events of the line; `None` if it is malformed.
-    pub(crate) fn parse(self, text: &str) -> Option<Vec<Event>> {
+    pub(crate) fn parse(self, text: &str) -> Option<Vec<LogEvent>> {
         self.pattern
             .map_or(Some(Vec::new()), |index| EVENTS[index].1(text))
     }

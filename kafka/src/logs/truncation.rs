@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 use serde::Serialize;
 
 use super::input::{Entry, Input};
-use super::line::Event;
+use super::line::LogEvent;
 use super::scan::Name;
 
 /// The lines about one truncation are at most this many milliseconds apart.
@@ -58,7 +58,7 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
     // The indexes of the recent candidates, by file, partition and new log end offset.
     let mut recent: HashMap<_, Vec<usize>> = HashMap::new();
     for entry in &input.entries {
-        if let Event::State(name, state) = &entry.event
+        if let LogEvent::State(name, state) = &entry.event
             && let Some((broker, leo)) = state.role
         {
             let was_leader = state
@@ -79,7 +79,7 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
                 );
             }
         }
-        let Event::Truncation(name, line) = &entry.event else {
+        let LogEvent::Truncation(name, line) = &entry.event else {
             continue;
         };
         let recent = recent.entry((entry.file, name, line.to)).or_default();

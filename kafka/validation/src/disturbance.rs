@@ -5,7 +5,7 @@ use isrlab_sim::spec::{FaultKind, Node};
 
 use crate::driver::Applied;
 use crate::plan::{Plan, early_wait_ms};
-use crate::recording::{Action, CONTROLLER, Event, RecordedAction};
+use crate::recording::{Action, CONTROLLER, RecordedAction, RecordedEvent};
 
 /// The longest delay of a signal.
 const SIGNAL_DELAY_MAX_MS: u64 = 500;
@@ -26,7 +26,7 @@ pub(crate) fn find(
     applied: &Applied,
     responses: &[(usize, i64)],
     startups: &[(i32, i64)],
-    events: &[(i64, Event)],
+    events: &[(i64, RecordedEvent)],
 ) -> Vec<String> {
     let mut found = Vec::new();
     if applied.longest_gap_ms > SIGNAL_DELAY_MAX_MS {
@@ -52,12 +52,14 @@ pub(crate) fn find(
     }
     for (at_ms, event) in events {
         match *event {
-            Event::Fenced(broker) if !is_fencing_planned(plan, applied, broker, *at_ms as u64) => {
+            RecordedEvent::Fenced(broker)
+                if !is_fencing_planned(plan, applied, broker, *at_ms as u64) =>
+            {
                 found.push(format!(
                     "broker {broker} was fenced at {at_ms} ms without a fault"
                 ));
             }
-            Event::Isr { .. } if *at_ms < 0 && !plan.has_zookeeper() => {
+            RecordedEvent::Isr { .. } if *at_ms < 0 && !plan.has_zookeeper() => {
                 found.push("an ISR changed during the warm-up".to_owned());
             }
             _ => {}
@@ -143,7 +145,7 @@ mod tests {
                     was_blocked: false,
                 },
             );
-            let events = [(at_ms, Event::Fenced(broker))];
+            let events = [(at_ms, RecordedEvent::Fenced(broker))];
             let applied = Applied {
                 longest_gap_ms,
                 ..Applied::default()

@@ -9,7 +9,7 @@ use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
 use crate::metadata::{BECOMES_ACTIVE, active_periods};
-use crate::recording::{Event, Observed, Recording, Setup};
+use crate::recording::{Observed, RecordedEvent, Recording, Setup};
 use crate::{Action, Plan, disturbance, number_after};
 
 /// `texts` has each node and its log, in the order of the files of `logs`.
@@ -81,7 +81,7 @@ fn lines<'a>(run: &Observations<'_>, log: &'a str) -> impl Iterator<Item = (i64,
     })
 }
 
-fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i64, Event)> {
+fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i64, RecordedEvent)> {
     let (mut events, history) = (Vec::new(), &logs.history);
     let set = |ids: &[i32]| BTreeSet::from_iter(ids.iter().copied());
     for (partition, metadata) in run.metadata.iter().enumerate() {
@@ -94,7 +94,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
             let mut add = |event| events.push((new.time_ms - run.window.start, event));
             if new.replicas != old.replicas {
                 let to = set(&new.replicas);
-                add(Event::Replicas { partition, to });
+                add(RecordedEvent::Replicas { partition, to });
             }
             let to = set(&new.isr);
             if to != set(&old.isr) {
@@ -103,14 +103,14 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
                 });
                 let nearest = logged.min_by_key(|it| it.time_ms.unwrap_or(0).abs_diff(new.time_ms));
                 let by_leader = nearest.is_some_and(|it| it.author == Author::Leader);
-                add(Event::Isr {
+                add(RecordedEvent::Isr {
                     partition,
                     to,
                     by_leader,
                 });
             }
             if new.leader != old.leader {
-                add(Event::Leader {
+                add(RecordedEvent::Leader {
                     partition,
                     to: new.leader.unwrap_or(NO_LEADER),
                     epoch: new.leader_epoch,
@@ -121,13 +121,13 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
     events
 }
 
-fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64, Event)> {
+fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64, RecordedEvent)> {
     let lines = active_periods(log).flat_map(|period| lines(run, period));
     lines.filter_map(|(at_ms, line)| {
         let broker = number_after(line, "broker ")? as i32;
         match number_after(line, ", fenced=")? {
-            1 => Some((at_ms, Event::Fenced(broker))),
-            -1 => Some((at_ms, Event::Unfenced(broker))),
+            1 => Some((at_ms, RecordedEvent::Fenced(broker))),
+            -1 => Some((at_ms, RecordedEvent::Unfenced(broker))),
             _ => None,
         }
     })

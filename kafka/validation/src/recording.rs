@@ -46,7 +46,7 @@ pub struct Setup {
 #[serde(default, deny_unknown_fields)]
 pub struct Observed {
     /// Sorted by time. `None` if they were not recorded.
-    pub events: Option<Vec<(i64, Event)>>,
+    pub events: Option<Vec<(i64, RecordedEvent)>>,
     /// The results that do not follow from `events`.
     pub values: Values,
     /// The names of the rows for which an older recorder did not keep the events.
@@ -59,7 +59,7 @@ pub type Values = BTreeMap<String, serde_json::Value>;
 /// A change of the cluster's metadata. Partitions are counted across all topics, and brokers are ids.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "camelCase")]
-pub enum Event {
+pub enum RecordedEvent {
     /// This broker may no longer lead or join an ISR.
     Fenced(i32),
     /// This broker may lead and join ISRs again.

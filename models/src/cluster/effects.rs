@@ -7,7 +7,8 @@ use isrlab_sim::protocol::controller::kraft::ControllerError;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{
     AlteredPartition, Arena, Body, BrokerChangeKind, Config, ConnectionId, Context, ControllerNode,
-    Delay, Effects, Event, Generation, LargestTimestamp, Message, ProduceBatch, Proposal, Timer,
+    Delay, Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal,
+    Timer,
 };
 use isrlab_sim::protocol::properties::partition::RecordId;
 use isrlab_sim::protocol::properties::{Property, PropertySet};
@@ -106,17 +107,17 @@ impl Effects for Recorder<'_> {
         }
     }
 
-    fn emit(&mut self, event: Event<'_>) {
+    fn emit(&mut self, event: NodeEvent<'_>) {
         self.effects.push(match event {
-            Event::Appended { replica, .. } => Effect::Appended(
+            NodeEvent::Appended { replica, .. } => Effect::Appended(
                 (replica.term(), replica.log().log_end_offset - 1),
                 replica.settings(self.config).min_insync_replicas as u8,
             ),
-            Event::BatchCommitted(batch) => Effect::Acknowledged(batch.producer as usize),
-            Event::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
-            Event::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
-            Event::Held(_, properties) => Effect::Held(properties),
-            Event::Violated { property, .. } => Effect::Violated(property),
+            NodeEvent::BatchCommitted(batch) => Effect::Acknowledged(batch.producer as usize),
+            NodeEvent::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
+            NodeEvent::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
+            NodeEvent::Held(_, properties) => Effect::Held(properties),
+            NodeEvent::Violated { property, .. } => Effect::Violated(property),
             _ => return,
         });
     }

@@ -15,8 +15,7 @@ use super::model::{ALL, Data, Figure, INK, LINES, Marker, Panel, Row, Series, Sp
 use super::scale::Scale;
 use crate::grid::{Estimate, Grid, Quantity};
 use crate::group::grouped;
-use crate::human;
-use crate::wording;
+use crate::{human, wording};
 
 const PANELS_MAX: usize = 12;
 /// The number of panels in a row.

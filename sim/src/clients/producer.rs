@@ -7,7 +7,7 @@ use std::ops::Range;
 use super::arrivals::ArrivalSchedule;
 use crate::engine::{self, SimTime, Streams};
 use crate::environment::Environment;
-use crate::event::{self, Batch, Evidence, Observer, RecordEvent, Stream};
+use crate::event::{Batch, Event, Evidence, Observer, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::client::{
@@ -349,7 +349,7 @@ impl ClientEffects<'_, '_> {
     }
 
     #[inline(always)]
-    fn emit(&mut self, event: impl Into<event::Event<'static>>) {
+    fn emit(&mut self, event: impl Into<Event<'static>>) {
         self.cx.observer.emit(self.now, event);
     }
 

@@ -8,7 +8,7 @@
 //! use isrlab_sim::engine::{Scheduler, SimTime, Streams};
 //!
 //! #[derive(Clone, Copy, Debug, Default, PartialEq)]
-//! enum Event {
+//! enum Scheduled {
 //!     #[default]
 //!     Arrival,
 //!     Timeout,
@@ -16,9 +16,9 @@
 //!
 //! let mut arrivals = Streams::new(42).stream("producer-1", "arrivals");
 //! let mut scheduler = Scheduler::default();
-//! scheduler.schedule(SimTime::from_secs(30), Event::Timeout);
-//! scheduler.schedule(SimTime::from_millis(1 + arrivals.below(9)), Event::Arrival);
-//! assert_eq!(scheduler.pop_before(SimTime::MAX), Some(&Event::Arrival));
+//! scheduler.schedule(SimTime::from_secs(30), Scheduled::Timeout);
+//! scheduler.schedule(SimTime::from_millis(1 + arrivals.below(9)), Scheduled::Arrival);
+//! assert_eq!(scheduler.pop_before(SimTime::MAX), Some(&Scheduled::Arrival));
 //! assert!(scheduler.now() < SimTime::from_millis(10));
 //! ```
 

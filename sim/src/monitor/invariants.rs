@@ -21,7 +21,7 @@ use crate::history::{Outages, Timeline};
 use crate::interval::Interval;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::expression::{Expression, Quantity, Unit};
-use crate::protocol::node::{Config, Event, Host, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::node::{Config, Host, NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
 use crate::spec::ClusterSpec;
 use crate::spec::invariant::{Invariant, Observed, StateQuantity};
@@ -652,17 +652,17 @@ impl Monitor {
 
     /// Touches the partition that an event changes. `broker` is the node that emits it.
     #[inline(never)]
-    pub(super) fn touch(&mut self, event: Event<'_>, broker: BrokerId, config: &Config) {
+    pub(super) fn touch(&mut self, event: NodeEvent<'_>, broker: BrokerId, config: &Config) {
         let Some(checker) = &mut self.invariants else {
             return;
         };
         let (id, partitions) = (self.ids[broker], &config.partitions);
         let (partition, reason) = match event {
-            Event::Appended { replica, .. } => (replica.partition(), Reason::Appended),
-            Event::HighWatermark { replica, from } if from != replica.log().high_watermark => {
+            NodeEvent::Appended { replica, .. } => (replica.partition(), Reason::Appended),
+            NodeEvent::HighWatermark { replica, from } if from != replica.log().high_watermark => {
                 (replica.partition(), Reason::HighWatermark)
             }
-            Event::FetchRead {
+            NodeEvent::FetchRead {
                 partition,
                 slot,
                 is_unchanged: false,
@@ -671,16 +671,16 @@ impl Monitor {
                 let follower = self.ids[partitions[partition].hosts[slot].broker];
                 (partition, Reason::Fetched(follower))
             }
-            Event::Replicated(replica, _) => (replica.partition(), Reason::Replicated(id)),
-            Event::Truncated { replica, .. } | Event::Deleted { replica, .. } => {
+            NodeEvent::Replicated(replica, _) => (replica.partition(), Reason::Replicated(id)),
+            NodeEvent::Truncated { replica, .. } | NodeEvent::Deleted { replica, .. } => {
                 (replica.partition(), Reason::Truncated(id))
             }
-            Event::BecameLeader(replica) => (replica.partition(), Reason::BecameLeader(id)),
-            Event::Resigned(replica) => (replica.partition(), Reason::Resigned(id)),
-            Event::RoleChanged(partition) => (partition, Reason::Metadata(id)),
-            Event::IsrWritten(replica) => (replica.partition(), Reason::Isr),
-            Event::MinIsrChanged(partition, _) => (partition, Reason::MinIsr),
-            Event::PartitionChanged {
+            NodeEvent::BecameLeader(replica) => (replica.partition(), Reason::BecameLeader(id)),
+            NodeEvent::Resigned(replica) => (replica.partition(), Reason::Resigned(id)),
+            NodeEvent::RoleChanged(partition) => (partition, Reason::Metadata(id)),
+            NodeEvent::IsrWritten(replica) => (replica.partition(), Reason::Isr),
+            NodeEvent::MinIsrChanged(partition, _) => (partition, Reason::MinIsr),
+            NodeEvent::PartitionChanged {
                 partition, state, ..
             } => {
                 let slot = state
@@ -690,7 +690,7 @@ impl Monitor {
                 let is_same = slot == self.partitions[partition].leader;
                 (partition, if is_same { Reason::Isr } else { elected })
             }
-            Event::Process(started, BrokerChangeKind::Started) => {
+            NodeEvent::Process(started, BrokerChangeKind::Started) => {
                 for fault in &mut checker.faults {
                     fault.stopped.retain(|&stopped| stopped != started);
                 }

@@ -14,7 +14,7 @@ use crate::event::{Cause, Evaluation};
 use crate::properties::{Property, Subject};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::membership::CaughtUpRule;
-use crate::protocol::node::{Event, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
@@ -198,9 +198,9 @@ fn staying(leader: &Leader) -> ReplicaSet {
 impl Monitor {
     /// Follows the fetches and ISR checks of each partition's latest leader.
     #[inline(always)]
-    pub(super) fn check_membership(&mut self, event: &Event<'_>, out: &mut Reporter<'_>) {
+    pub(super) fn check_membership(&mut self, event: &NodeEvent<'_>, out: &mut Reporter<'_>) {
         match *event {
-            Event::FetchRead {
+            NodeEvent::FetchRead {
                 partition,
                 state,
                 slot,
@@ -222,24 +222,24 @@ impl Monitor {
                     out.config.leader.lag.time_max,
                 );
             }
-            Event::HighWatermark { replica, from }
+            NodeEvent::HighWatermark { replica, from }
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
                 self.partitions[replica.partition()]
                     .membership
                     .on_high_watermark(replica.state(), from, out.now);
             }
-            Event::LagTimedOut(replica, slot)
+            NodeEvent::LagTimedOut(replica, slot)
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
                 self.partitions[replica.partition()].membership.followers[slot].streak = None;
             }
-            Event::IsrChecking { replica, .. }
+            NodeEvent::IsrChecking { replica, .. }
                 if self.is_latest(replica.partition(), replica.state()) =>
             {
                 self.check_members(replica, out);
             }
-            Event::IsrChecked(replica) => self.check_removals(replica, out),
+            NodeEvent::IsrChecked(replica) => self.check_removals(replica, out),
             _ => {}
         }
     }

@@ -27,14 +27,14 @@ use retries::Retries;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
     self, Batch, BrokerChange, BrokerChangeKind, BrokerIds, Cause, Change, Evaluation, Evaluations,
-    Evidence, Interest, IsrAuthor, LeaderChange, LocalRoleChange, Observer, RecordEvent, Span,
-    Step, StepKind, Stream, Truncation, Unavailability,
+    Event, Evidence, Interest, IsrAuthor, LeaderChange, LocalRoleChange, Observer, RecordEvent,
+    Span, Step, StepKind, Stream, Truncation, Unavailability,
 };
 use crate::hardware::network::{Envelope, Network, Peer};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
-    Body, Broker, Config, Consumer, Event, KnownCause, ProduceBatch, Replica, clock_ms,
+    Body, Broker, Config, Consumer, KnownCause, NodeEvent, ProduceBatch, Replica, clock_ms,
 };
 use crate::protocol::{Acks, ProduceError, ReplicaSet, ReplicaSlot, TimeMs};
 use crate::spec::ClusterSpec;
@@ -54,7 +54,7 @@ pub(crate) struct Reporter<'a> {
 
 impl Reporter<'_> {
     #[inline(always)]
-    fn emit<'a>(&mut self, event: impl Into<event::Event<'a>>) {
+    fn emit<'a>(&mut self, event: impl Into<Event<'a>>) {
         self.observer.emit(self.now, event);
     }
 }
@@ -110,7 +110,7 @@ pub(crate) struct Monitor {
     /// Whether a fault needs the events of records. If not, faults get only changes.
     faults_watch_records: bool,
     /// The events that the faults have not received yet.
-    pub for_triggers: Vec<event::Event<'static>>,
+    pub for_triggers: Vec<Event<'static>>,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
     /// The number of producers.
@@ -193,10 +193,10 @@ impl Monitor {
 
     /// Emits an event that the faults with a trigger also need.
     #[inline(always)]
-    fn publish(&mut self, event: impl Into<event::Event<'static>>, out: &mut Reporter<'_>) {
+    fn publish(&mut self, event: impl Into<Event<'static>>, out: &mut Reporter<'_>) {
         let event = event.into();
         out.observer.event(out.now, &event);
-        if self.faults_watch_records || matches!(event, event::Event::Change(_)) {
+        if self.faults_watch_records || matches!(event, Event::Change(_)) {
             self.for_triggers.push(event);
         }
     }
@@ -297,14 +297,14 @@ impl Monitor {
     /// Counts the frequent events that no observer gets. Returns whether [`Self::on_event`]
     /// must get the event.
     #[inline(always)]
-    pub(crate) fn tally(&mut self, event: &Event<'_>) -> bool {
+    pub(crate) fn tally(&mut self, event: &NodeEvent<'_>) -> bool {
         match event {
-            Event::FetchServed => self.stats.fetches += 1,
-            Event::FetchWaits => self.stats.fetches_delayed += 1,
-            Event::Held(_, properties) => {
+            NodeEvent::FetchServed => self.stats.fetches += 1,
+            NodeEvent::FetchWaits => self.stats.fetches_delayed += 1,
+            NodeEvent::Held(_, properties) => {
                 return !properties.is_subset_of(self.reported.ever_held());
             }
-            Event::BatchCommitted(_) => {}
+            NodeEvent::BatchCommitted(_) => {}
             _ => return true,
         }
         false
@@ -313,7 +313,12 @@ impl Monitor {
     /// Handles an event after [`Self::tally`]. `broker` is the node that emits it, if that is a
     /// broker.
     #[inline(always)]
-    pub(crate) fn on_event(&mut self, event: &Event<'_>, broker: BrokerId, out: &mut Reporter<'_>) {
+    pub(crate) fn on_event(
+        &mut self,
+        event: &NodeEvent<'_>,
+        broker: BrokerId,
+        out: &mut Reporter<'_>,
+    ) {
         if self.interest.states {
             self.record_state_change(event, out.now);
         }
@@ -332,7 +337,7 @@ impl Monitor {
             broker: broker_id,
         };
         match *event {
-            Event::Appended {
+            NodeEvent::Appended {
                 replica,
                 records,
                 bytes,
@@ -360,7 +365,7 @@ impl Monitor {
                     out,
                 );
             }
-            Event::HighWatermark { replica, from } => {
+            NodeEvent::HighWatermark { replica, from } => {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
                 record.end_stall(replica.slot(), now, stats);
                 record.committed = record.committed.max(log.high_watermark);
@@ -378,7 +383,7 @@ impl Monitor {
                 });
                 self.report_commit_without_candidates(replica, from, out);
             }
-            Event::FetchRead {
+            NodeEvent::FetchRead {
                 partition,
                 state,
                 slot,
@@ -416,18 +421,18 @@ impl Monitor {
                     });
                 }
             }
-            Event::Replicated(replica, span) => self.publish(
+            NodeEvent::Replicated(replica, span) => self.publish(
                 RecordEvent::Replicated {
                     replica: id(replica),
                     span,
                 },
                 out,
             ),
-            Event::StaleCheckpoint(replica) => out.emit(Evidence::StaleCheckpoint {
+            NodeEvent::StaleCheckpoint(replica) => out.emit(Evidence::StaleCheckpoint {
                 replica: id(replica),
                 offset: replica.log().high_watermark,
             }),
-            Event::FollowerLog { replica, before } => {
+            NodeEvent::FollowerLog { replica, before } => {
                 let offset = replica.log().high_watermark;
                 if offset != before.high_watermark {
                     out.emit(RecordEvent::HighWatermark {
@@ -437,7 +442,7 @@ impl Monitor {
                     });
                 }
             }
-            Event::Truncated {
+            NodeEvent::Truncated {
                 replica,
                 before,
                 reason,
@@ -462,11 +467,11 @@ impl Monitor {
                     offset: log.high_watermark,
                 });
             }
-            Event::RetentionSkewed { .. } => {}
-            Event::Expired(PartitionIndex(partition), span) => {
+            NodeEvent::RetentionSkewed { .. } => {}
+            NodeEvent::Expired(PartitionIndex(partition), span) => {
                 out.emit(RecordEvent::Expired { partition, span })
             }
-            Event::Deleted {
+            NodeEvent::Deleted {
                 replica,
                 reason,
                 is_change,
@@ -487,7 +492,7 @@ impl Monitor {
                     );
                 }
             }
-            Event::Reconciled {
+            NodeEvent::Reconciled {
                 replica,
                 leader,
                 rule,
@@ -498,17 +503,17 @@ impl Monitor {
                     rule,
                 });
             }
-            Event::BecameLeader(replica) | Event::Resigned(replica) => {
+            NodeEvent::BecameLeader(replica) | NodeEvent::Resigned(replica) => {
                 self.on_role_changed(replica, broker, out)
             }
-            Event::RoleChanged(partition) => {
+            NodeEvent::RoleChanged(partition) => {
                 self.partitions[partition].needs_comparison = true;
                 self.changed_partitions.push(partition);
             }
-            Event::IsrChecking { replica, .. } => {
+            NodeEvent::IsrChecking { replica, .. } => {
                 stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
-            Event::IsrWritten(replica) => {
+            NodeEvent::IsrWritten(replica) => {
                 self.change_isr(
                     replica.partition(),
                     replica.state().isr(),
@@ -519,7 +524,7 @@ impl Monitor {
                     self.report_isr_change(update, replica.log(), follower_state, out);
                 }
             }
-            Event::IsrRefused(replica, error) => {
+            NodeEvent::IsrRefused(replica, error) => {
                 stats.isr_changes_refused += 1;
                 self.excuse_refused_removal(replica.partition());
                 out.emit(Change::IsrRefused {
@@ -528,7 +533,7 @@ impl Monitor {
                     error,
                 });
             }
-            Event::AssumedReplicated {
+            NodeEvent::AssumedReplicated {
                 replica,
                 slot,
                 from,
@@ -547,7 +552,7 @@ impl Monitor {
                     cause: known_cause.into(),
                 });
             }
-            Event::PartitionChanged {
+            NodeEvent::PartitionChanged {
                 partition,
                 state,
                 author,
@@ -555,10 +560,10 @@ impl Monitor {
             } => {
                 self.on_partition_changed(partition, state, author, out);
             }
-            Event::MinIsrChanged(partition, value) => {
+            NodeEvent::MinIsrChanged(partition, value) => {
                 self.on_min_isr_changed(partition, value, out)
             }
-            Event::Process(broker, kind) => {
+            NodeEvent::Process(broker, kind) => {
                 // Kafka 4 fences a stopped broker again when its session ends.
                 if kind == BrokerChangeKind::Fenced && !self.is_fenced[broker] {
                     stats.brokers_fenced += 1;
@@ -576,21 +581,21 @@ impl Monitor {
                     self.set_unclean(broker, false, out);
                 }
             }
-            Event::StoppedUncleanly(broker) => self.set_unclean(broker, true, out),
-            Event::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
-            Event::FollowerChanged(partition) => self.changed_partitions.push(partition),
-            Event::PortsOpened(broker) => self.changed_brokers.push(broker),
-            Event::Checkpointed(_) => out.emit(RecordEvent::Checkpointed { broker: broker_id }),
-            Event::ProduceHandled(request, until) => {
+            NodeEvent::StoppedUncleanly(broker) => self.set_unclean(broker, true, out),
+            NodeEvent::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
+            NodeEvent::FollowerChanged(partition) => self.changed_partitions.push(partition),
+            NodeEvent::PortsOpened(broker) => self.changed_brokers.push(broker),
+            NodeEvent::Checkpointed(_) => out.emit(RecordEvent::Checkpointed { broker: broker_id }),
+            NodeEvent::ProduceHandled(request, until) => {
                 self.on_handled(&request.batches, broker, until, now)
             }
-            Event::ProduceDropped(request) => {
+            NodeEvent::ProduceDropped(request) => {
                 request.batches.iter().for_each(|batch| discard(batch, out))
             }
-            Event::SequenceUnchecked(batch) => out.emit(Evidence::SequenceUnchecked {
+            NodeEvent::SequenceUnchecked(batch) => out.emit(Evidence::SequenceUnchecked {
                 batch: records_of(batch),
             }),
-            Event::Retried {
+            NodeEvent::Retried {
                 replica,
                 history,
                 batch,
@@ -601,13 +606,13 @@ impl Monitor {
                 });
                 self.judge_retry(batch, true, out);
             }
-            Event::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
-            Event::BatchRejected(batch) => {
+            NodeEvent::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
+            NodeEvent::BatchRejected(batch) => {
                 let is_refused = batch.error == Some(ProduceError::OutOfOrderSequenceNumber);
                 self.judge_retry(batch, !is_refused, out);
                 discard(batch, out);
             }
-            Event::Read {
+            NodeEvent::Read {
                 consumer,
                 partition,
                 span,
@@ -618,19 +623,19 @@ impl Monitor {
                     span,
                 });
             }
-            Event::ConsumerGap(gap) => {
+            NodeEvent::ConsumerGap(gap) => {
                 stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos());
             }
-            Event::ConsumerMoved { is_rewind, .. } => {
+            NodeEvent::ConsumerMoved { is_rewind, .. } => {
                 stats.consumers.rewinds += u64::from(is_rewind)
             }
-            Event::Stalled(partition, defect) => {
+            NodeEvent::Stalled(partition, defect) => {
                 out.emit(Evidence::Stalled {
                     partition: partition.0,
                     cause: Cause::Defect(defect),
                 });
             }
-            Event::Violated {
+            NodeEvent::Violated {
                 partition,
                 property,
                 known_cause,
@@ -647,12 +652,12 @@ impl Monitor {
                     out.observer,
                 );
             }
-            Event::Held(partition, properties) => {
+            NodeEvent::Held(partition, properties) => {
                 for property in properties.iter() {
                     self.record(partition, property, Evaluation::Held, now, out.observer);
                 }
             }
-            Event::IsrProposed(partition, slots) => {
+            NodeEvent::IsrProposed(partition, slots) => {
                 let proposal = Change::IsrProposed {
                     partition: partition.index(),
                     broker: broker_id,
@@ -660,24 +665,24 @@ impl Monitor {
                 };
                 self.publish(proposal, out);
             }
-            Event::IsrChecked(_)
-            | Event::LagTimedOut(..)
-            | Event::BatchCommitted(_)
-            | Event::FetchServed
-            | Event::FetchWaits => {}
+            NodeEvent::IsrChecked(_)
+            | NodeEvent::LagTimedOut(..)
+            | NodeEvent::BatchCommitted(_)
+            | NodeEvent::FetchServed
+            | NodeEvent::FetchWaits => {}
         }
     }
 
     /// Reports the steps and the decisions of the leader `broker`.
     #[inline(never)]
-    fn report_leader(&self, event: &Event<'_>, broker: i32, out: &mut Reporter<'_>) {
+    fn report_leader(&self, event: &NodeEvent<'_>, broker: i32, out: &mut Reporter<'_>) {
         let Reporter { config, now, .. } = *out;
         let (leader, kind) = match *event {
-            Event::Appended {
+            NodeEvent::Appended {
                 replica, records, ..
             } => (replica.state(), StepKind::Appended { records }),
-            Event::IsrChecked(replica) => (replica.state(), StepKind::Checked),
-            Event::FetchRead {
+            NodeEvent::IsrChecked(replica) => (replica.state(), StepKind::Checked),
+            NodeEvent::FetchRead {
                 partition,
                 state,
                 slot,
@@ -703,7 +708,7 @@ impl Monitor {
                 };
                 (state, kind)
             }
-            Event::IsrChecking { replica, late } => {
+            NodeEvent::IsrChecking { replica, late } => {
                 let (partition, state) = (replica.partition(), replica.state());
                 let settings = replica.settings(config);
                 for slot in state
@@ -711,7 +716,7 @@ impl Monitor {
                     .filter(|&slot| state.isr().contains(slot))
                 {
                     let known = *state.follower(slot);
-                    out.emit(event::Event::IsrCheck {
+                    out.emit(Event::IsrCheck {
                         partition: partition.index(),
                         broker,
                         follower: self.id_of(config, partition, slot).broker,
@@ -729,7 +734,7 @@ impl Monitor {
             }
             _ => return,
         };
-        out.emit(event::Event::Step(Step {
+        out.emit(Event::Step(Step {
             clock_ms: clock_ms(now),
             kind,
             leader,

@@ -4,19 +4,19 @@ use smallvec::SmallVec;
 
 use super::{Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{self, AbstractState, Change, Condition, Observer};
+use crate::event::{AbstractState, Change, Condition, Event, Observer};
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Event, REPLICAS_MAX};
+use crate::protocol::node::{NodeEvent, REPLICAS_MAX};
 
 /// Metadata and responses that take less time than this are not late.
 const DELAY_MIN: SimDuration = SimDuration::from_millis(200);
 
 impl Monitor {
     /// Records the changes of abstract states that do not affect availability.
-    pub(super) fn record_state_change(&mut self, event: &Event<'_>, now: SimTime) {
+    pub(super) fn record_state_change(&mut self, event: &NodeEvent<'_>, now: SimTime) {
         match *event {
-            Event::PartitionChanged {
+            NodeEvent::PartitionChanged {
                 partition,
                 state,
                 offset,
@@ -26,13 +26,13 @@ impl Monitor {
                 record.partition_epoch = state.partition_epoch;
                 record.last_change = (now, offset);
             }
-            Event::Truncated { replica, .. }
-            | Event::Deleted { replica, .. }
-            | Event::IsrRefused(replica, _) => self.changed_states.push(replica.partition()),
-            Event::IsrChecked(replica) if replica.state().proposed_isr().is_some() => {
+            NodeEvent::Truncated { replica, .. }
+            | NodeEvent::Deleted { replica, .. }
+            | NodeEvent::IsrRefused(replica, _) => self.changed_states.push(replica.partition()),
+            NodeEvent::IsrChecked(replica) if replica.state().proposed_isr().is_some() => {
                 self.changed_states.push(replica.partition());
             }
-            Event::FetchRead {
+            NodeEvent::FetchRead {
                 partition,
                 state,
                 was_in_isr: false,
@@ -188,7 +188,7 @@ impl Monitor {
         let states: SmallVec<[AbstractState; REPLICAS_MAX]> = states.collect();
         observer.emit(
             now,
-            event::Event::States {
+            Event::States {
                 partition: partition.index(),
                 replicas: &states,
             },

@@ -6,7 +6,7 @@ use super::{Cluster, view};
 use crate::clients::MirrorTask;
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::event::{
-    self, BrokerChangeKind, Change, Evidence, IsrAuthor, Observer, RecordEvent, Removal,
+    self, BrokerChangeKind, Change, Event, Evidence, IsrAuthor, Observer, RecordEvent, Removal,
 };
 use crate::hardware::network::{Envelope, Peer};
 use crate::hardware::scheduled::Scheduled;
@@ -14,7 +14,7 @@ use crate::protocol::Offset;
 use crate::protocol::controller::kraft::ManualElection;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::node::broker::Disk;
-use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host};
+use crate::protocol::node::{Broker, ConnectionId, Host, NodeEvent};
 use crate::spec::{BrokerRef, FaultKind, FaultSpec, FaultTrigger};
 
 /// A fault and its occurrences.
@@ -144,13 +144,13 @@ impl Fault {
 }
 
 /// Calls `fire` with each trigger that an event may match, and with its subject if it does.
-fn find_triggers(event: &event::Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i32>)) {
+fn find_triggers(event: &Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i32>)) {
     use FaultTrigger::*;
     let change = match event {
-        event::Event::Record(RecordEvent::Appended { replica, .. }) => {
+        Event::Record(RecordEvent::Appended { replica, .. }) => {
             return fire(Append, Some(replica.broker));
         }
-        event::Event::Change(change) => change,
+        Event::Change(change) => change,
         _ => return,
     };
     let only_in = |one: &[i32], other: &[i32]| one.iter().copied().find(|id| !other.contains(id));
@@ -182,13 +182,13 @@ fn find_triggers(event: &event::Event<'_>, mut fire: impl FnMut(FaultTrigger, Op
 }
 
 /// Returns the partition, the broker and the new end offset if an event changes a log.
-fn new_log_end(event: &event::Event<'_>) -> Option<(usize, i32, Offset)> {
+fn new_log_end(event: &Event<'_>) -> Option<(usize, i32, Offset)> {
     match *event {
-        event::Event::Record(
+        Event::Record(
             RecordEvent::Appended { replica, span, .. } | RecordEvent::Replicated { replica, span },
         ) => Some((replica.partition as usize, replica.broker, span.end)),
-        event::Event::Change(Change::Truncation(it)) => Some((it.partition, it.broker, it.to)),
-        event::Event::Change(Change::LogDeleted {
+        Event::Change(Change::Truncation(it)) => Some((it.partition, it.broker, it.to)),
+        Event::Change(Change::LogDeleted {
             partition, broker, ..
         }) => Some((partition, broker, 0)),
         _ => None,

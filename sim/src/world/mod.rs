@@ -16,7 +16,7 @@ use crate::clients::producer::{Producer, ProducerContext};
 use crate::clients::{LagActors, MirrorClients, MirrorTask, ShareContext, ShareGroup};
 use crate::engine::{SimDuration, SimTime};
 use crate::environment::Environment;
-use crate::event::{self, Observer};
+use crate::event::{self, Event, Observer};
 use crate::hardware::network::{Envelope, HoldOutcome, Link, MessageId, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::protocol::TimeMs;
@@ -177,7 +177,7 @@ impl Cluster {
         monitor.stats.events += 1;
         if monitor.interest.scheduler {
             let number = monitor.stats.events;
-            observer.emit(now, event::Event::Scheduled { number });
+            observer.emit(now, Event::Scheduled { number });
         }
         if monitor.has_invariants() {
             monitor.check_due(view!(self), now);
@@ -268,7 +268,7 @@ impl Cluster {
         for (index, broker) in (0..).zip(&self.spec.brokers) {
             if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerId(index)) {
                 let (broker, silent_ms) = (broker.id, TimeMs::from(at) - last_ms);
-                observer.emit(at, event::Event::Session { broker, silent_ms });
+                observer.emit(at, Event::Session { broker, silent_ms });
             }
         }
     }
@@ -317,7 +317,7 @@ impl Cluster {
             let message = network.describe(id);
             observer.emit(
                 now,
-                event::Event::MessageArrived {
+                Event::MessageArrived {
                     message,
                     is_deferred,
                 },

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::{Cluster, RunEnd, WORK_PER_CHECK, view};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{self, Change, IsrChangeKind, Observer, Tee};
+use crate::event::{Change, Event, IsrChangeKind, Observer, Tee};
 use crate::hardware::scheduled::Scheduled;
 use crate::history::HistoryChecker;
 use crate::protocol::TimeMs;
@@ -23,12 +23,12 @@ const POLL_MAX: SimDuration = SimDuration::from_millis(100);
 struct LateChanges(BTreeMap<usize, CutShort>);
 
 impl Observer for LateChanges {
-    fn event(&mut self, at: SimTime, event: &event::Event<'_>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let (partition, reason) = match event {
-            event::Event::Change(Change::Election(it)) => {
+            Event::Change(Change::Election(it)) => {
                 (it.partition, CutShort::LeaderChanged(it.partition, at))
             }
-            event::Event::Change(Change::Isr(it)) if it.kind == IsrChangeKind::Shrink => {
+            Event::Change(Change::Isr(it)) if it.kind == IsrChangeKind::Shrink => {
                 (it.partition, CutShort::IsrShrank(it.partition, at))
             }
             _ => return,

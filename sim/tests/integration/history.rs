@@ -2,10 +2,9 @@
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
-    Allowance, Batch, Cause, Evaluation, Evidence, RecordEvent, Removal, Replica, Span, Status,
-    Stream,
+    Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
+    RecordEvent, Removal, Replica, Span, Status, Stream,
 };
-use isrlab_sim::event::{Change, Event, LeaderChange, LocalRoleChange, Observer};
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::profile::Defect;

@@ -6,7 +6,7 @@ use isrlab_sim::spec::{ClusterSpec, FaultKind};
 use serde_json::Value;
 
 use super::list;
-use crate::recording::{Event, Observed, Values};
+use crate::recording::{Observed, RecordedEvent, Values};
 
 struct Partition {
     leaders: Vec<i32>,
@@ -51,17 +51,17 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
         };
         match *event {
             // Kafka 4 fences a stopped broker again when its session ends, which changes nothing.
-            Event::Fenced(broker) => {
+            RecordedEvent::Fenced(broker) => {
                 let is_new = fenced.insert(broker);
                 if is_new {
                     times.fenced.push(at_ms);
                 }
             }
-            Event::Unfenced(broker) => {
+            RecordedEvent::Unfenced(broker) => {
                 fenced.remove(&broker);
                 times.unfenced.push(at_ms);
             }
-            Event::Isr {
+            RecordedEvent::Isr {
                 partition,
                 ref to,
                 by_leader,
@@ -88,7 +88,7 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
                     rest_ms * (i64::from(to != replicas) - i64::from(isr != replicas));
                 isr.clone_from(to);
             }
-            Event::Leader {
+            RecordedEvent::Leader {
                 partition,
                 to,
                 epoch,
@@ -97,7 +97,9 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
                 times.elections.push(at_ms);
                 epoch_max = epoch.max(epoch_max);
             }
-            Event::Replicas { partition, ref to } => partitions[partition].replicas.clone_from(to),
+            RecordedEvent::Replicas { partition, ref to } => {
+                partitions[partition].replicas.clone_from(to)
+            }
         }
     }
 

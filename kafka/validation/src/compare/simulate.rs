@@ -114,7 +114,7 @@ struct Collector {
     /// The indexes of a mirror's first producer and first consumer. The scenario's own clients come before them.
     mirror: Option<(u32, u32)>,
     source_timestamps: BTreeSet<TimeMs>,
-    events: Vec<(i64, recording::Event)>,
+    events: Vec<(i64, recording::RecordedEvent)>,
     measured: Measurements,
     /// The records that each broker added to its logs.
     written: BTreeMap<i32, u64>,
@@ -143,7 +143,7 @@ impl Observer for Collector {
                 let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
                 let (partition, to) = (sample.partition, assigned.map(|it| it.broker).collect());
                 self.events
-                    .push((at_ms, recording::Event::Replicas { partition, to }));
+                    .push((at_ms, recording::RecordedEvent::Replicas { partition, to }));
             }
             Event::Lag(sample) if self.has_wide_reader => {
                 let lag = self.mirror.map(|_| sample.truth).or(sample.reported);
@@ -234,8 +234,8 @@ impl Collector {
 }
 
 /// Returns `None` for a change that recordings do not have.
-fn recorded(change: &Change) -> Option<recording::Event> {
-    use recording::Event::*;
+fn recorded(change: &Change) -> Option<recording::RecordedEvent> {
+    use recording::RecordedEvent::*;
     Some(match change {
         Change::Isr(it) => Isr {
             partition: it.partition,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_validation::recording::{Event, Observed, Recording, Setup};
+use isrlab_validation::recording::{Observed, RecordedEvent, Recording, Setup};
 use serde_json::{Value, json};
 
 /// The simulator's default, which is also assumed for a controller.
@@ -93,18 +93,18 @@ fn number(value: &Value) -> i64 {
     scaled(value, 1.0).expect("a number")
 }
 
-fn isr(partition: usize, ids: &Value, by_leader: bool) -> Event {
+fn isr(partition: usize, ids: &Value, by_leader: bool) -> RecordedEvent {
     let to = items(ids).map(|id| number(id) as i32).collect();
-    Event::Isr {
+    RecordedEvent::Isr {
         partition,
         to,
         by_leader,
     }
 }
 
-fn leader(partition: usize, to: &Value, epoch: &Value) -> Event {
+fn leader(partition: usize, to: &Value, epoch: &Value) -> RecordedEvent {
     let [to, epoch] = [to, epoch].map(|it| it.as_i64().unwrap_or(-1) as i32);
-    Event::Leader {
+    RecordedEvent::Leader {
         partition,
         to,
         epoch,
@@ -112,7 +112,7 @@ fn leader(partition: usize, to: &Value, epoch: &Value) -> Event {
 }
 
 /// A value that is `null` was not measured.
-fn observed(events: Vec<(i64, Event)>, values: &Value) -> Observed {
+fn observed(events: Vec<(i64, RecordedEvent)>, values: &Value) -> Observed {
     let values = entries(values).filter(|(_, value)| !value.is_null());
     Observed {
         events: Some(events),
@@ -218,8 +218,8 @@ fn kraft_results(run: &Value) -> Observed {
         let mut add = |event| events.push((number(&it["atMs"]), event));
         let partitions = items(&it["partitions"]).map(|it| number(it) as usize);
         match text(&it["event"]) {
-            "fenced" => add(Event::Fenced(number(&it["broker"]) as i32)),
-            "unfenced" => add(Event::Unfenced(number(&it["broker"]) as i32)),
+            "fenced" => add(RecordedEvent::Fenced(number(&it["broker"]) as i32)),
+            "unfenced" => add(RecordedEvent::Unfenced(number(&it["broker"]) as i32)),
             "isr" => {
                 partitions.for_each(|index| add(isr(index, &it["to"], it["by"] != "controller")))
             }
@@ -405,14 +405,14 @@ fn capacity_results(run: &Value, start: i64) -> Observed {
         "replace" => Some((0, isr(index, &json!([1, 2]), false))),
         "reassign" => Some((
             start,
-            Event::Replicas {
+            RecordedEvent::Replicas {
                 partition: count + index,
                 to: [1, 2, 3].into(),
             },
         )),
         _ => None,
     }));
-    events.extend(at(&setup["unfenced_at_s"]).map(|at| (at, Event::Unfenced(3))));
+    events.extend(at(&setup["unfenced_at_s"]).map(|at| (at, RecordedEvent::Unfenced(3))));
     events.extend(items(&run["isr_changes"]).map(|it| {
         let (topic, index) = text(&it[1]).split_once('-').unwrap();
         let index = index.parse::<usize>().unwrap() + if topic == "cold" { count } else { 0 };

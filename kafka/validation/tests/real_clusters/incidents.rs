@@ -11,7 +11,7 @@ use flate2::write::GzEncoder;
 use isrlab_kafka::logs::{Author, Logs, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
-use isrlab_validation::recording::Event;
+use isrlab_validation::recording::RecordedEvent;
 use isrlab_validation::{
     Action, Build, Clients, Cluster, Kafka, Monitor, Plan, Result, format_log_dir, read, write,
 };
@@ -243,7 +243,7 @@ fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
             .filter(|it| it.author == Author::Leader && it.status.is_applied());
         let events = recording.observed.events.unwrap().into_iter();
         let recorded = events.filter_map(|(_, event)| match event {
-            Event::Isr { to, by_leader, .. } if by_leader => Some(Vec::from_iter(to)),
+            RecordedEvent::Isr { to, by_leader, .. } if by_leader => Some(Vec::from_iter(to)),
             _ => None,
         });
         let found = Vec::from_iter(by_leader.map(|it| it.new_isr.clone()));
@@ -264,7 +264,7 @@ fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_foun
         let logs = older_logs(&name).unwrap();
         let mut leaders = BTreeSet::new();
         for (_, event) in recording.observed.events.unwrap() {
-            if let Event::Leader {
+            if let RecordedEvent::Leader {
                 partition,
                 to,
                 epoch,

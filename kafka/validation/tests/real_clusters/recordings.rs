@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 
 use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::{Prediction, Row};
-use isrlab_validation::recording::{Event, Recording};
+use isrlab_validation::recording::{RecordedEvent, Recording};
 use isrlab_validation::{Version, read};
 use snapbox::{Data, assert_data_eq};
 
@@ -320,7 +320,7 @@ fn removed_brokers_are_compared_for_each_partition() {
     let mut run = load("new", "overlapping-pauses-4.4.0");
     assert!(run.row("isr_removed_brokers").agrees);
     for (_, event) in run.recording.observed.events.as_mut().unwrap() {
-        if let Event::Isr {
+        if let RecordedEvent::Isr {
             partition: 1, to, ..
         } = event
         {

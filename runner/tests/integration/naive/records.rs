@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Change, Event, Interest, LeaderChange, Observer};
+use isrlab_sim::event::{
+    Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, RecordEvent, Replica, Span,
+    Stream,
+};
 use isrlab_sim::history::*;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
 use isrlab_sim::spec::ClusterSpec;

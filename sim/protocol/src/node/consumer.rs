@@ -8,8 +8,8 @@
 use std::ops::Range;
 
 use super::{
-    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchResult,
-    Generation, Message, Socket, Timer,
+    Body, ConnectionId, Context, FetchClient, FetchOutcome, FetchPosition, FetchResult, Generation,
+    Message, NodeEvent, Socket, Timer,
 };
 use crate::client::{Deadline, FirstRefresh, Leader, OffsetReset, ProducerSettings};
 use crate::controller::{BrokerId, PartitionIndex};
@@ -586,7 +586,7 @@ impl Consumer {
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
                 if records > 0 && self.pace != Pace::Polled {
-                    cx.emit(Event::ConsumerGap(cx.now - position.up_to_date));
+                    cx.emit(NodeEvent::ConsumerGap(cx.now - position.up_to_date));
                 }
                 for span in cx
                     .arena
@@ -594,7 +594,7 @@ impl Consumer {
                     .history
                     .spans(result.term, from..from + records)
                 {
-                    cx.emit(Event::Read {
+                    cx.emit(NodeEvent::Read {
                         consumer: self.id,
                         partition: result.partition,
                         span,
@@ -620,7 +620,7 @@ impl Consumer {
             position.caught_up_at.get_or_insert(cx.now);
         }
         if to != from + result.records() {
-            cx.emit(Event::ConsumerMoved {
+            cx.emit(NodeEvent::ConsumerMoved {
                 partition: result.partition,
                 is_rewind: to < from,
             });

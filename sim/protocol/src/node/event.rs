@@ -15,7 +15,7 @@ use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, Repl
 
 /// An event of a node. A `replica` shows the state after the event. Events change no state.
 #[derive(Clone, Copy, Debug)]
-pub enum Event<'a> {
+pub enum NodeEvent<'a> {
     /// A broker's process or registration has changed.
     Process(BrokerId, BrokerChangeKind),
     /// A broker crashed, or lost the disk that recorded its clean shutdown.

@@ -13,7 +13,7 @@ use super::RETRY_BACKOFF;
 use super::timer_queue::TimerQueue;
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::event::reader::{MirrorSample, ReaderPartition};
-use crate::event::{self, TaskState};
+use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::controller::BrokerId;
@@ -207,7 +207,7 @@ impl MirrorTask {
             Some(step) => (clients.now(), step),
             None => return,
         };
-        let event = event::Event::Mirror {
+        let event = Event::Mirror {
             kind: step.name(),
             actor: &self.spec.name,
             task: self.number,

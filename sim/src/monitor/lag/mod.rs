@@ -18,9 +18,9 @@ use crate::engine::{SimDuration, SimTime};
 use crate::event::reader::{
     MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
-use crate::event::{self, LagSample, Observer};
+use crate::event::{Event, LagSample, Observer};
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Consumer, Event};
+use crate::protocol::node::{Consumer, NodeEvent};
 use crate::spec::ClusterSpec;
 use crate::summary::Backlog;
 
@@ -124,17 +124,17 @@ impl Lags {
 
     /// Marks the lags that a node's event can change.
     #[inline(always)]
-    pub(super) fn on_event(&mut self, event: &Event<'_>) {
+    pub(super) fn on_event(&mut self, event: &NodeEvent<'_>) {
         match *event {
-            Event::Appended { replica, .. } => self.stale_followers.push(replica.partition()),
-            Event::HighWatermark { replica, .. } => self.touch_readers(replica.partition()),
-            Event::ConsumerMoved { partition, .. } | Event::Expired(partition, _) => {
+            NodeEvent::Appended { replica, .. } => self.stale_followers.push(replica.partition()),
+            NodeEvent::HighWatermark { replica, .. } => self.touch_readers(replica.partition()),
+            NodeEvent::ConsumerMoved { partition, .. } | NodeEvent::Expired(partition, _) => {
                 self.touch_readers(partition)
             }
-            Event::BecameLeader(replica)
-            | Event::Truncated { replica, .. }
-            | Event::Deleted { replica, .. } => self.touch(replica.partition()),
-            Event::PartitionChanged { partition, .. } => self.touch(partition),
+            NodeEvent::BecameLeader(replica)
+            | NodeEvent::Truncated { replica, .. }
+            | NodeEvent::Deleted { replica, .. } => self.touch(replica.partition()),
+            NodeEvent::PartitionChanged { partition, .. } => self.touch(partition),
             _ => {}
         }
     }
@@ -399,10 +399,10 @@ impl Monitor {
         if samples.len() > 1 && is_due {
             lags.emitted_at = at;
             for sample in samples {
-                observer.emit(at, event::Event::Lag(sample));
+                observer.emit(at, Event::Lag(sample));
             }
         }
-        observer.emit(at, event::Event::Lag(&LagSample::total(samples)));
+        observer.emit(at, Event::Lag(&LagSample::total(samples)));
     }
 
     /// Completes the summary of mirrors and share groups: their extremes, and the partitions

@@ -2,7 +2,7 @@
 
 use super::{Broker, BrokerTimer, Replica};
 use crate::Offset;
-use crate::node::{Context, Event, LargestTimestamp, ProduceBatch, clock_ms};
+use crate::node::{Context, LargestTimestamp, NodeEvent, ProduceBatch, clock_ms};
 use crate::time::{SimDuration, SimTime};
 use crate::timestamp::NO_TIMESTAMP;
 
@@ -92,7 +92,7 @@ impl Replica {
             let due = ideal.delete(self, requested..end, records);
             let early = (start - deleted.start.max(end).max(recent)).max(0) as u64;
             let late = (end - due.start.max(start)).max(0) as u64;
-            cx.effects.emit(Event::RetentionSkewed {
+            cx.effects.emit(NodeEvent::RetentionSkewed {
                 partition,
                 early,
                 late,
@@ -102,7 +102,7 @@ impl Replica {
         }
         if !deleted.is_empty() {
             for span in records.history.spans(self.term, deleted) {
-                cx.emit(Event::Expired(partition, span));
+                cx.emit(NodeEvent::Expired(partition, span));
             }
         }
     }

@@ -4,7 +4,7 @@
 
 use super::Broker;
 use crate::controller::BrokerId;
-use crate::node::{Context, Event, ReplicaIndex};
+use crate::node::{Context, NodeEvent, ReplicaIndex};
 use crate::{FollowerState, LogOffsets, ReplicaSlot, TimeMs};
 
 impl Broker {
@@ -97,7 +97,7 @@ impl Broker {
                     ..*state.follower(slot)
                 },
             );
-            cx.emit(Event::LagTimedOut(&self.replicas[index], slot));
+            cx.emit(NodeEvent::LagTimedOut(&self.replicas[index], slot));
         }
         self.check_isrs(0..self.replicas.len(), cx);
         !followed.is_empty()
