@@ -1,4 +1,15 @@
-//! The rules for when a follower counts as caught up.
+//! The rules for when a follower counts as caught up. They are the subject of KAFKA-4485.
+//!
+//! A leader removes a follower from the ISR if it has not been caught up for `replica.lag.time.max.ms`.
+//! The leader knows only the *fetch offset*, which is the first offset that the follower lacks.
+//!
+//! For example, a fetch reads all records up to the log end offset (LEO) 100. Ten more arrive
+//! before the next fetch, so that one asks for offset 100 while the LEO is 110.
+//!
+//! - The old rule, [`CaughtUpRule::AtLogEnd`], demands 110. Under a steady load the follower never
+//!   gets there, and is removed although it keeps up.
+//! - The fix, [`CaughtUpRule::AtPreviousLogEnd`], accepts 100. That was the LEO at the previous fetch,
+//!   so the follower counts as caught up at the time of that fetch.
 
 use crate::follower_state::{FetchObservation, FollowerState};
 
@@ -37,6 +48,7 @@ impl CaughtUpRule {
         self.record(follower, fetch, caught_up)
     }
 
+    /// Applies the rule to a fetch. `follower` has the state from before that fetch.
     #[inline]
     pub(crate) fn test(self, follower: &FollowerState, fetch: FetchObservation) -> CaughtUp {
         let (offset, previous_leo) = (fetch.offset, follower.last_fetch_leader_leo);
