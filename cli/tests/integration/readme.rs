@@ -93,6 +93,13 @@ fn a_changed_setting_gives_the_full_report() {
 }
 
 #[test]
+fn the_examples_of_the_four_crates_work() {
+    for folder in ["sim", "models", "scenarios", "reports"] {
+        Reader::new(&[]).follow(&format!("{folder}/README.md"));
+    }
+}
+
+#[test]
 fn the_tutorial_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/tutorial.md");
