@@ -1,4 +1,7 @@
 //! Quantiles of a latency in constant memory.
+//!
+//! The crate `hdrhistogram` gives the same values, and a test compares the two. But it allocates and scans
+//! every bucket up to the longest latency, which slows down the short runs of `isrlab fuzz`.
 
 use super::acks_log::ACKS;
 use crate::engine::SimDuration;
