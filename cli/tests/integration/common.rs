@@ -11,6 +11,25 @@ pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
 
+/// Folders with generated or downloaded files.
+pub(crate) const SKIPPED_FOLDERS: [&str; 3] = ["target", "node_modules", "isrlab-out"];
+
+/// Returns the files in `folder` and below, in no fixed order.
+pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in folder.read_dir().unwrap() {
+        let path = entry.unwrap().path();
+        let name = path.file_name().unwrap().to_string_lossy();
+        let is_hidden = name.starts_with('.') && name != ".ci" && name != ".github";
+        if path.is_file() {
+            found.push(path);
+        } else if path.is_dir() && !is_hidden && !SKIPPED_FOLDERS.contains(&&*name) {
+            found.extend(files(&path));
+        }
+    }
+    found
+}
+
 /// A folder of its own, in which commands run.
 pub(crate) struct Lab {
     folder: TempDir,

@@ -1,5 +1,6 @@
 //! Where a replay writes.
 
+use crate::cases::{lab, run_in};
 use crate::common::*;
 
 #[test]
@@ -183,4 +184,15 @@ fn a_junit_report_that_cannot_be_written_says_so_and_nothing_of_tables() {
         "{}",
         got.shown()
     );
+}
+
+#[test]
+fn a_check_does_not_advise_an_option_that_it_lacks() {
+    let lab = lab();
+    run_in(&lab, "replay gate.toml --duration 1s --out o");
+    let got = lab
+        .run_line("isrlab check isr --out o")
+        .code(2)
+        .err_has("remove them");
+    assert!(!got.err.contains("--force"), "{}", got.shown());
 }

@@ -15,25 +15,28 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use snapbox::{assert_data_eq, file};
 
-use crate::common::Lab;
+use crate::cases;
+use crate::common::{Lab, files, root};
 
 /// The prefix of the names in the table, and the folder with the scenarios.
-const GROUPS: [(&str, &str); 6] = [
+const GROUPS: [(&str, &str); 4] = [
     ("library", "scenarios/library"),
-    ("verdict", "cli/tests/cases"),
-    ("simulator", "cli/tests/simulator"),
-    ("case", "scenarios/tests/cases"),
+    ("case", cases::FOLDER),
     ("outcome", "kafka/validation/recordings/outcomes"),
     ("timing", "kafka/validation/scenarios"),
 ];
 
-fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+/// Returns the scenario files in `folder` and below, in the order of their names.
+fn scenarios(folder: &str) -> Vec<PathBuf> {
+    let mut paths = files(&root().join(folder));
+    paths.retain(|path| path.extension() == Some("toml".as_ref()));
+    paths.sort_by(|one, other| one.file_name().cmp(&other.file_name()));
+    paths
 }
 
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    let entries = folder.read_dir().unwrap();
-    entries.map(|entry| entry.unwrap().path()).collect()
+/// Only the cases about verdicts may fail or be refused.
+fn must_pass(case: &Path) -> bool {
+    !case.parent().unwrap().ends_with("verdicts")
 }
 
 /// Returns the profile, the name and the value of each result of a scenario.
@@ -110,20 +113,12 @@ fn results(path: &Path) -> Vec<(String, String, Value)> {
 fn every_scenario_has_its_stored_results() {
     let mut rows = Vec::new();
     for (group, folder) in GROUPS {
-        let mut paths = entries(&in_repository(folder));
-        if group == "library" {
-            paths = paths.iter().flat_map(|subject| entries(subject)).collect();
-        }
-        paths.sort_by(|one, other| one.file_name().cmp(&other.file_name()));
-        for path in paths
-            .iter()
-            .filter(|path| path.extension() == Some("toml".as_ref()))
-        {
+        for path in &scenarios(folder) {
             let scenario = format!("{group}/{}", path.file_stem().unwrap().display());
             let results = results(path);
             // Overwriting the table must not accept a scenario of these groups that fails.
             assert!(
-                group != "simulator" || results[0].2 == 0,
+                group != "case" || !must_pass(path) || results[0].2 == 0,
                 "{scenario} fails"
             );
             assert!(
@@ -152,6 +147,19 @@ fn every_scenario_has_its_stored_results() {
     }
     let table = String::from_utf8(table.into_inner().unwrap()).unwrap();
     assert_data_eq!(table, file!["../guard.csv"].raw());
+}
+
+#[test]
+fn every_case_can_be_traced() {
+    for path in scenarios(cases::FOLDER).iter().filter(|it| must_pass(it)) {
+        let scenario = Scenario::from_path(path, false).unwrap();
+        for profile in scenario.profiles() {
+            let (path, profile) = (path.to_str().unwrap(), profile.name());
+            Lab::new()
+                .run(&["trace", path, "--to", "3s", "--profile", &profile])
+                .code(0);
+        }
+    }
 }
 
 /// A digest of the time and the number of each event.

@@ -115,7 +115,10 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
 #[test]
 fn odd_sentences_and_names_are_escaped_in_xml_and_csv() {
     let (lab, name) = (Lab::new(), "=F(1)\u{fffe}.toml");
-    lab.write(name, include_str!("../gate/odd-names.toml"));
+    lab.write(
+        name,
+        include_str!("../../../scenarios/tests/cases/verdicts/odd-names.toml"),
+    );
     lab.run(&["replay", name, "--out", "o", "--junit", "o/j.xml"])
         .code(0);
     assert!(lab.read("o/j.xml").contains("a\\uffff"));

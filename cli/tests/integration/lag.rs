@@ -2,17 +2,7 @@
 
 use std::collections::HashMap;
 
-use serde_json::Value;
-
-use crate::gate::{lab, run_in};
-
-/// Returns the statistics of each metric of a replay.
-pub(crate) fn metrics(arguments: &str) -> Value {
-    let got = lab().run_line(&format!(
-        "isrlab replay {arguments} --no-files --format json"
-    ));
-    got.json()["cells"][0]["metrics"].take()
-}
+use crate::cases::{lab, metrics, run, run_in};
 
 fn metric(arguments: &str, name: &str) -> f64 {
     metrics(arguments)[name]["max"].as_f64().unwrap()
@@ -97,5 +87,64 @@ fn a_short_peak_of_a_backlog_counts() {
         "consumer_lag_max",
     ] {
         assert_eq!(all[name]["max"], 100.0, "{name}");
+    }
+}
+
+#[test]
+fn the_backlog_is_that_of_all_twelve_partitions() {
+    let (lab, command) = (lab(), "replay twelve-partitions.toml --strict");
+    run_in(&lab, &format!("{command} --out run")).code(1);
+    // Four members process at most 80 of 14,400 records per second, for 120 s.
+    assert!(metric("twelve-partitions.toml", "share_backlog_last") >= 4_800.0);
+    assert!(
+        !run(&format!("{command} --set topic.src.partitions=1"))
+            .out
+            .contains("no progress")
+    );
+    assert!(lab.read("run/lag.svg").contains("true backlog of mm"));
+    // No partition ends after the total, which is the first row.
+    let out = run(&format!(
+        "{command} --set share-group.workers.max.poll.records=100"
+    ))
+    .out;
+    let table = out.split_once("workers total").unwrap().1;
+    let ends = table.split("gone at about ").skip(1);
+    let ends: Vec<f64> = ends
+        .map(|it| it.split(' ').next().unwrap().parse().unwrap())
+        .collect();
+    assert!(
+        ends.len() > 1 && ends.iter().all(|&it| it <= ends[0]),
+        "{out}"
+    );
+    // The mirror's records have no wait, so after 60 s there is none.
+    let overview = lab.read("run/overview.csv");
+    let mut rows = overview.lines().map(|it| Vec::from_iter(it.split(',')));
+    let column = rows
+        .next()
+        .unwrap()
+        .iter()
+        .position(|&it| it == "produce_wait_mean_ms")
+        .unwrap();
+    let waits = Vec::from_iter(rows.filter_map(|row| row[column].parse::<f64>().ok()));
+    assert!(
+        waits.len() == 120 && waits.iter().all(|ms| (7.0..7.5).contains(ms)),
+        "{waits:?}"
+    );
+}
+
+#[test]
+fn a_total_lag_has_no_value_if_it_omits_a_backlog() {
+    let lab = lab();
+    let text =
+        "title = 't'\nduration = '20s'\nbrokers = 2\ncompare = 'kafka-4.4'\nopen.ended = true
+        topic = [{ name = 't', replicas = [[1], [2]] }]
+        producer = [{ name = 'p', partition = 'round-robin', rate = '20/s' }]
+        share-group = [{ name = 'g', start = '1s', share.auto.offset.reset = 'earliest' }]
+        expect = [{ that = 'the lag is small', holds = 'share_lag_last < 1000' }]
+        [[fault]]\nname = 'f'\nkind = 'crash'\nbroker = 2";
+    // A partition that the group has never read has no start offset.
+    for (at, code) in [("500ms", 3), ("10s", 0)] {
+        lab.write("s.toml", format!("{text}\nat = '{at}'"));
+        run_in(&lab, "replay s.toml --strict --no-files").code(code);
     }
 }

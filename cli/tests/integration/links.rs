@@ -3,25 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::root;
-
-/// Folders with generated or downloaded files.
-const SKIPPED_FOLDERS: [&str; 3] = ["target", "node_modules", "isrlab-out"];
-
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        let name = path.file_name().unwrap().to_string_lossy();
-        let is_hidden = name.starts_with('.') && name != ".ci" && name != ".github";
-        if path.is_file() {
-            found.push(path);
-        } else if path.is_dir() && !is_hidden && !SKIPPED_FOLDERS.contains(&&*name) {
-            found.extend(files(&path));
-        }
-    }
-    found
-}
+use crate::common::{SKIPPED_FOLDERS, files, root};
 
 /// Returns the Markdown files in `folder` and below.
 pub(crate) fn pages(folder: &Path) -> Vec<PathBuf> {

@@ -1,5 +1,7 @@
 //! Tests of the `isrlab` command.
 
+mod agreement;
+mod cases;
 mod check;
 mod check_cluster;
 mod check_isr;
@@ -14,16 +16,18 @@ mod exit_held;
 mod exit_violated;
 mod explore;
 mod facade;
+mod failover;
 mod folders;
 mod fuzz;
-mod gate;
 mod guard;
 #[cfg(unix)]
 mod hostile;
 mod interrupted;
 mod invariants;
+mod isr;
 mod isr_replay;
 mod json_documents;
+mod lag;
 mod links;
 mod live;
 mod logs;
@@ -47,12 +51,11 @@ mod settings;
 mod settled_output;
 mod settling;
 mod shrink;
-mod simulator;
 mod stories;
 mod sweep;
 mod sweep_output;
 mod timers;
+mod timestamps;
 mod trace;
-mod true_lag;
 mod users_file;
 mod verdicts;

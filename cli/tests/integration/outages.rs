@@ -1,11 +1,12 @@
-//! Outages, as the records show them. The files are in `tests/gate`.
+//! Outages, as the records show them.
 
 use serde_json::Value;
 
-use crate::common::{Got, Lab, root, total, unwrapped};
+use crate::cases::case;
+use crate::common::{Got, Lab, total, unwrapped};
 
 fn text(name: &str) -> String {
-    std::fs::read_to_string(root().join(format!("cli/tests/gate/{name}.toml"))).unwrap()
+    std::fs::read_to_string(case(name)).unwrap()
 }
 
 fn replay(scenario: &str, options: &str) -> Got {

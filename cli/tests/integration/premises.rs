@@ -1,6 +1,6 @@
-//! A limit holds only if the run could have measured a violation. The files are in `tests/gate`.
+//! A limit holds only if the run could have measured a violation.
 
-use crate::gate::{lab, run};
+use crate::cases::{lab, run};
 
 #[test]
 fn no_limit_holds_without_something_to_measure() {

@@ -6,8 +6,8 @@ use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{assert_data_eq, file};
 
+use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
-use crate::gate::run_in;
 use crate::links::pages;
 use crate::page::{Reader, parse_commands};
 

@@ -1,5 +1,6 @@
 //! The `report.html` of each command.
 
+use crate::cases::{lab, run_in};
 use crate::common::*;
 
 #[test]
@@ -167,4 +168,98 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
     };
     assert!(page.contains(&command(100)));
     assert!(lab.read("out/checks.csv").contains(&command(200)));
+}
+
+#[test]
+fn only_runs_that_rest_on_an_unvalidated_part_say_so() {
+    let lab = lab();
+    lab.write(
+        "m.toml",
+        include_str!("../../../scenarios/tests/cases/isr/added-replica-old-kafka.toml"),
+    );
+    let paused = include_str!("../../../scenarios/tests/cases/verdicts/loss-missing-in-table.toml");
+    lab.write("p.toml", paused);
+    lab.write(
+        "wide.toml",
+        paused.replace(
+            "replicas = [1, 2, 3]",
+            "partitions = 601\nreplication.factor = 3",
+        ),
+    );
+    let slow = "[[fault]]\nname = 'slow'\nkind = 'slow-network'\nat = '1s'\nfor = '1s'\nbroker = 3\nnetwork.bandwidth = '1GB/s'";
+    lab.write(
+        "slow.toml",
+        format!("{paused}\n{slow}").replace(
+            "brokers = 3",
+            "brokers = 3\n[[broker]]\nid = 1\nnetwork.bandwidth = '20kB/s'",
+        ),
+    );
+    let cases = [
+        (
+            "replay p.toml",
+            Some("the number of records lost in a handover"),
+        ),
+        ("replay p.toml --set producer.p.acks=all", None),
+        ("replay slow.toml --set producer.p.acks=all", None),
+        (
+            "replay p.toml --set broker.session.timeout.ms=40s --set replica.lag.time.max.ms=10s",
+            Some("the ISR check of a waking leader"),
+        ),
+        (
+            "replay wide.toml --duration 25s",
+            Some("failover times with this many partitions"),
+        ),
+        ("replay m.toml", None),
+        ("replay m.toml --set machine.disk.throughput=1GB/s", None),
+        (
+            "replay m.toml --set machine.disk.throughput=4MB/s",
+            Some("disks"),
+        ),
+        (
+            "sweep m.toml --seeds 1 --vary machine.network.bandwidth=5MB/s,50MB/s",
+            Some("network cards faster than 5 MB/s"),
+        ),
+    ];
+    for (index, (command, part)) in cases.into_iter().enumerate() {
+        let json = lab
+            .run_line(&format!("isrlab {command} --format json --out o{index}"))
+            .json();
+        assert_eq!(json["not_validated"][0].as_str(), part, "{command}");
+        let line = format!(
+            "Not validated against real Kafka: {}",
+            part.unwrap_or_default()
+        );
+        assert_eq!(
+            lab.read(&format!("o{index}/report.html")).contains(&line),
+            part.is_some()
+        );
+    }
+}
+
+#[test]
+fn reports_name_the_real_cause() {
+    #[rustfmt::skip]
+    let cases = [
+        ("0.9.0", "30s", "max.message.bytes = '5MB'", "rate = '1/s', record.bytes = '2MB', max.request.size = '5MB', acks = 'all'", "", "a record exceeds replica.fetch.max.bytes"),
+        ("3.9", "3s", "max.message.bytes = 10000", "rate = '0.1/s', records = 15, record.bytes = 1000, acks = 'all'", "", "batches exceeded max.message.bytes"),
+        ("4.4", "3s", "", "rate = '1/s', record.bytes = '2MB', acks = 'all'", "", "4 RecordTooLargeException"),
+        ("4.4", "3s", "", "rate = '1/s', acks = 'all'", "broker = [{ id = 2, clock.offset = '8d' }]", "8 days ahead on broker 2"),
+        ("4.4", "301s", "", "rate = '1/s', acks = 'all'", "expect = [{ that = 'kept', holds = 'timestamp_records_deleted_early == 0' }]", "1 expectation and"),
+        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "consumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "consumers skipped records: 400"),
+        ("4.4", "70s", "", "rate = '1/s', acks = 'all'", "fault = [{ name = 'f', kind = 'shutdown', broker = 1, at = '1s' }, { name = 'g', kind = 'pause', broker = 1, at = '1.1s', for = '65s' }]", "controlled shutdown took more than a minute"),
+        ("4.4", "50s", "", "rate = '500/s', acks = 1", "settings.leader.imbalance.check.interval.seconds = 20\nfault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s', 'restart.after' = '12s' }]", "records lost in a handover"),
+    ];
+    for (version, duration, topic, producer, rest, wanted) in cases {
+        let lab = Lab::new();
+        let text = format!(
+            "title = 't'\nbrokers = 3\nduration = '{duration}'\nproducer = [{{ name = 'p', {producer} }}]\n\
+             {rest}\n[[topic]]\nname = 't'\nreplication.factor = 3\n{topic}"
+        );
+        lab.write("s.toml", text);
+        run_in(
+            &lab,
+            &format!("replay s.toml --profile kafka-{version} --no-files"),
+        )
+        .out_has(wanted);
+    }
 }

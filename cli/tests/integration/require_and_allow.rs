@@ -2,8 +2,8 @@
 
 use isrlab::check::Outcome;
 
+use crate::cases::run_in;
 use crate::common::Lab;
-use crate::gate::run_in;
 
 /// Every run violates the invariant `small`, and none tests `read-consistent`.
 const CLUSTER: &str = "title = 't'
@@ -162,7 +162,7 @@ fn a_search_does_not_pass_a_required_property_that_was_false_in_one_run() {
     let lab = Lab::new();
     lab.write(
         "m.toml",
-        include_str!("../../../scenarios/tests/cases/mirror-rise.toml"),
+        include_str!("../../../scenarios/tests/cases/lag/mirror-rise.toml"),
     );
     let search = "fuzz m.toml --no-files --seeds 24 --set fuzz.thin=false --allow all";
     for command in ["replay m.toml --no-files", search] {

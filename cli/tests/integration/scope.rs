@@ -86,9 +86,9 @@ fn the_defects_of_a_share_group_do_not_suspend_the_guarantees_of_a_mirror() {
 
 #[test]
 fn a_guarantee_of_the_lag_holds_only_if_its_statement_was_always_true() {
-    let rise = include_str!("../../../scenarios/tests/cases/mirror-rise.toml");
-    let retry = include_str!("../../../scenarios/tests/cases/mirror-overtaken-retry.toml");
-    let reset = include_str!("../../../scenarios/tests/cases/share-offset-reset.toml");
+    let rise = include_str!("../../../scenarios/tests/cases/lag/mirror-rise.toml");
+    let retry = include_str!("../../../scenarios/tests/cases/lag/mirror-overtaken-retry.toml");
+    let reset = include_str!("../../../scenarios/tests/cases/lag/share-offset-reset.toml");
     let [rewind, beyond] =
         ["[0]", "[101]"].map(|to| reset.replace("[100]", &format!("{to}, 'process.time' = '2s'")));
     for (scenario, held, (broken, reason)) in [

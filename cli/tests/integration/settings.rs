@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::cases::{self, run, run_in};
 use crate::common::{Got, Lab};
 
 const SCENARIO: &str = r#"title = "t"
@@ -474,4 +475,42 @@ fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
         let options = "acks-one-loses --profile kafka-3.3 --properties server.properties";
         lab.run_line(&format!("isrlab {command} {options}")).code(0);
     }
+}
+
+#[test]
+fn a_setting_takes_effect_or_is_named() {
+    run("replay gate.toml --strict --properties strimzi.yaml")
+        .code(1)
+        .out_has("up to 34.5");
+    run("replay broker-killed --properties min-isr-3.properties").out_has("34.5");
+    let typo = "replay gate.toml --properties typo.properties";
+    run(&format!("{typo} --strict"))
+        .code(3)
+        .err_has("1 of 2 settings are used");
+    run(typo).code(0).out_has("is not used");
+    let lab = cases::lab();
+    lab.write(
+        "own.toml",
+        lab.read("gate.toml")
+            .replace("partitions = 3", "partitions = 3\nmin.insync.replicas = 2"),
+    );
+    run_in(
+        &lab,
+        "replay own.toml --strict --no-files --properties min-isr-3.properties",
+    )
+    .code(3);
+    run("replay gate.toml --strict --properties min-isr-3.properties --set min.insync.replicas=2")
+        .code(0);
+    run(
+        "sweep gate.toml --seeds 1 --strict --properties min-isr-3.properties --vary min.insync.replicas=1,2",
+    )
+    .code(0);
+}
+
+#[test]
+fn a_varied_setting_of_a_file_does_not_count_as_used() {
+    let sweep =
+        "sweep gate.toml --seeds 1 --duration 1s --vary min.insync.replicas=1,2 --properties";
+    run(&format!("{sweep} min-isr-3.properties")).err_has("0 of 1 settings are used");
+    run(&format!("{sweep} strimzi.yaml")).err_has("topic.payments.min.insync.replicas");
 }

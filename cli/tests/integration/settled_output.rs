@@ -2,9 +2,8 @@
 
 use std::collections::HashMap;
 
+use crate::cases::{lab, metrics, run_in};
 use crate::common::Lab;
-use crate::gate::{lab, run_in};
-use crate::true_lag::metrics;
 
 /// Broker 1 is down from 10 s to 70 s. Broker 2, which then leads pay-0, loses power at 30 s.
 const CASE: &str = "second-broker-dies.toml";

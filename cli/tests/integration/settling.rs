@@ -1,6 +1,6 @@
-//! Runs settle, and one check says whether they were cut short. The files are in `tests/gate`.
+//! Runs settle, and one check says whether they were cut short.
 
-use crate::gate::{metric, run};
+use crate::cases::{lab, metric, run, run_in};
 
 const CUT_SHORT: &str = "The run was cut short";
 
@@ -167,4 +167,83 @@ fn the_move_of_one_partition_is_an_operation() {
     let time = metric("replay single-move.toml", "operation_ms");
     assert!(time > 109e3, "{time}");
     run("replay single-move.toml").code(1);
+}
+
+#[test]
+fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
+    let lab = lab();
+    let cluster = lab.read("no-expectation.toml");
+    let blocked = "--set min.insync.replicas=3 --duration 30s";
+    let expired = "--set min.insync.replicas=3 --set producer.app.delivery.timeout.ms=900ms \
+                   --set producer.app.request.timeout.ms=500ms";
+    let unreplicated = "--set producer.app.acks=1 --set link.follower.latency=200ms --duration 15s";
+    let longer = "--set min.insync.replicas=3 --duration 121s";
+    for (condition, options, code) in [
+        // The broker returns while the run settles.
+        ("records_failed == 0", blocked, 0),
+        (
+            "records_failed == 0",
+            &format!("{blocked} --set producer.app.delivery.timeout.ms=31s"),
+            1,
+        ),
+        ("records_lost == 0", blocked, 0),
+        ("records_lost == 0", unreplicated, 1),
+        ("under_min_isr_ms == 0", "--duration 12s", 3),
+        ("isr_shrinks <= 3", "--duration 12s", 3),
+        ("isr_stayed_out == 0", "--duration 12s", 3),
+        ("brokers_fenced <= 1", "--duration 12s", 3),
+        ("at_min_isr_ms <= 100s", "--duration 30s", 0),
+        (
+            "produce_wait_ms_max >= 1ms && produce_wait_ms_max <= 30s",
+            blocked,
+            1,
+        ),
+        ("produce_wait_ms_max <= 12s", expired, 1),
+        ("produce_wait_ms_max <= 12s", longer, 1),
+    ] {
+        let expectation = format!("[[expect]]\nthat = 'x'\nholds = '{condition}'");
+        lab.write("s.toml", format!("{cluster}\n{expectation}"));
+        run_in(&lab, "replay s.toml --strict --no-files").code(0);
+        run_in(
+            &lab,
+            format!("replay s.toml --strict --no-files {options}").trim(),
+        )
+        .code(code);
+    }
+}
+
+#[test]
+fn a_cell_that_is_cut_short_does_not_pass() {
+    run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
+        .code(0)
+        .out_has("1 of 2 cells pass");
+}
+
+#[test]
+fn an_exact_count_does_not_pass_before_a_removal() {
+    let lab = lab();
+    let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
+                [[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 3'\n";
+    lab.write("s.toml", lab.read("no-expectation.toml") + rest);
+    run_in(&lab, "replay s.toml --strict --no-files")
+        .code(3)
+        .out_has("cut short");
+}
+
+#[test]
+fn events_do_not_pass_before_a_removal() {
+    let lab = lab();
+    let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
+                [[expect]]\nthat = 'x'\nof = 'payments-0'\n\
+                events = [{ change = 'isr-shrink', broker = 2, at = [] }]\n";
+    lab.write("s.toml", lab.read("no-expectation.toml") + rest);
+    run_in(&lab, "replay s.toml --strict --no-files")
+        .code(3)
+        .out_has("cut short");
+}
+
+#[test]
+fn a_limit_applies_to_the_whole_wait() {
+    run("replay p99-of-survivors.toml --strict --set min.insync.replicas=3").code(1);
+    run("replay gate.toml --strict --set min.insync.replicas=3 --duration 15s").code(1);
 }

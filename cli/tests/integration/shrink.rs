@@ -10,7 +10,8 @@ use isrlab_scenarios::file::{BrokerRef, FaultKind};
 
 use crate::common::{Lab, SMALL, unwrapped};
 
-const TEN_FAULTS: &str = include_str!("../cases/removed-replica-called-unclean.toml");
+const TEN_FAULTS: &str =
+    include_str!("../../../scenarios/tests/cases/verdicts/removed-replica-called-unclean.toml");
 
 /// Loses records with `acks=1`. It has a trigger, a role, a repetition, exotic kinds and spare parts.
 const NOISY: &str = r#"
@@ -108,8 +109,8 @@ fn ten_faults_become_five_with_a_story() {
 #[test]
 fn the_other_bugs_of_kafka_4_4_keep_their_cause() {
     for text in [
-        include_str!("../cases/forgotten-proposal.toml"),
-        include_str!("../cases/removed-replica-is-elected.toml"),
+        include_str!("../../../scenarios/tests/cases/verdicts/forgotten-proposal.toml"),
+        include_str!("../../../scenarios/tests/cases/verdicts/removed-replica-is-elected.toml"),
     ] {
         let Shrunk { before, after, .. } = shrunk(text);
         assert!(after.faults <= before.faults, "{after:?}");

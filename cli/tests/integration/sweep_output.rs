@@ -1,5 +1,6 @@
 //! Which metrics and figures a sweep shows.
 
+use crate::cases::{lab, run, run_in};
 use crate::common::{Lab, SMALL, unwrapped};
 
 #[test]
@@ -96,5 +97,45 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
         unwrapped(&got.out.replace('─', "")).contains(table),
         "{}",
         got.out
+    );
+}
+
+#[test]
+fn the_longest_wait_of_a_sweep_is_a_maximum() {
+    run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10")
+        .code(1)
+        .out_has("longest wait, maximum of 10 seeds")
+        .out_has("15.11 s")
+        .out_has("✗ 4/10");
+}
+
+#[test]
+fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
+    let lab = lab();
+    let keys = "--vary broker.session.timeout.ms=4s,6s,9s --vary producer.app.request.timeout.ms=2s,5s,8s,30s";
+    let got = run_in(
+        &lab,
+        &format!("sweep zone-cut.toml {keys} --seeds 8 --out o"),
+    )
+    .code(1)
+    .out_has("3 of 12 cells pass");
+    assert_eq!(got.out.matches("Passes: ").count(), 3);
+    assert!(
+        lab.read("o/heat-map-produce_wait_ms_max.svg")
+            .contains("kafka-")
+    );
+}
+
+#[test]
+fn a_sweep_says_if_a_key_made_no_difference() {
+    let got = run(
+        "sweep gate.toml --seeds 1 --vary min.insync.replicas=1,2 --vary broker.session.timeout.ms=6s,9s",
+    );
+    assert_eq!(
+        got.out_has("min.insync.replicas made no difference")
+            .out
+            .matches("no difference")
+            .count(),
+        1
     );
 }

@@ -7,8 +7,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::{RunOptions, Simulation};
 
-use crate::gate::{lab, run_in};
-use crate::true_lag::metrics;
+use crate::cases::{lab, metrics, run_in};
 
 /// Returns the lowest and the highest value of a metric in 20 seeds.
 fn range(arguments: &str, name: &str) -> [f64; 2] {

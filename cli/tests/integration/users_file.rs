@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
+use crate::cases::run_in;
 use crate::common::{Lab, SMALL, total};
-use crate::gate::run_in;
 
-const FOLLOWER_CUT: &str = include_str!("../gate/follower-cut.toml");
+const FOLLOWER_CUT: &str =
+    include_str!("../../../scenarios/tests/cases/verdicts/follower-cut.toml");
 
 /// A folder with `s.toml`, which is [`SMALL`] with one expectation.
 fn expecting(holds: &str) -> Lab {
@@ -127,7 +128,10 @@ fn a_sweep_with_expectations_has_20_seeds_by_default() {
 #[test]
 fn a_pass_says_how_weak_it_is() {
     let lab = Lab::new();
-    lab.write("zone.toml", include_str!("../gate/zone.toml"));
+    lab.write(
+        "zone.toml",
+        include_str!("../../../scenarios/tests/cases/verdicts/zone.toml"),
+    );
     let sweep = "sweep zone.toml --seeds 10 --set broker.session.timeout.ms=6s \
                  --set producer.app.socket.connection.setup.timeout.ms=1s \
                  --set producer.app.socket.connection.setup.timeout.max.ms=1s \
@@ -196,7 +200,7 @@ fn a_setting_at_its_default_changes_no_verdict() {
     for (file, default, other) in [
         (
             "cut",
-            include_str!("../gate/defaults.properties"),
+            include_str!("../../../scenarios/tests/cases/verdicts/defaults.properties"),
             "controlled.shutdown.enable=false",
         ),
         (

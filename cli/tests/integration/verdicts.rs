@@ -1,17 +1,7 @@
-//! Runs that were once counted or reported wrongly, and the agreement of all outputs.
+//! The exit code and the verdict of a run: what passes, what fails and what is incomplete.
 
-use std::path::{Path, PathBuf};
-
-use isrlab_reports::human;
-use isrlab_runner::Control;
-use proptest::prelude::*;
-use serde_json::{Value, json};
-
+use crate::cases::{case, lab, metric, run, run_in};
 use crate::common::{Lab, unwrapped};
-
-fn case(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cases/{name}.toml"))
-}
 
 /// File, exit code, and parts of the output.
 const CASES: [(&str, i32, &[&str]); 20] = [
@@ -129,10 +119,6 @@ const CASES: [(&str, i32, &[&str]); 20] = [
 
 #[test]
 fn every_case_has_its_verdict() {
-    assert_eq!(
-        case("").parent().unwrap().read_dir().unwrap().count(),
-        CASES.len()
-    );
     let lab = Lab::new();
     for (name, code, parts) in CASES {
         let got = lab
@@ -189,208 +175,6 @@ fn a_violation_must_be_expected_by_name_and_must_then_happen() {
 }
 
 #[test]
-fn a_sweep_has_the_exit_codes_of_a_replay() {
-    let lab = Lab::new();
-    for (name, codes) in [
-        ("removed-replica-is-elected", [1, 1]),
-        ("loss-missing-in-table", [0, 1]),
-        ("late-ack-not-counted", [0, 0]),
-    ] {
-        for (strict, code) in [&[][..], &["--strict"]].into_iter().zip(codes) {
-            for verb in ["replay", "sweep"] {
-                let (path, options) = (case(name), ["--seeds", "2", "--out", verb, "--force"]);
-                let got =
-                    lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
-                got.code(code).out_has("records were lost");
-            }
-        }
-    }
-}
-
-#[test]
-fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
-    let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
-    let metrics = &Lab::new().run_line(line).code(0).json()["cells"][0]["metrics"];
-    assert_eq!(metrics["records_lost"]["max"], 5140.0);
-    // Its followers leave it at 38.6 s, and it learns of that at 90 s.
-    assert!(
-        (51e3..52e3).contains(&metrics["hw_stalled_ms_max"]["max"].as_f64().unwrap()),
-        "{metrics}"
-    );
-}
-
-#[test]
-fn later_events_do_not_change_the_verdict_on_a_loss() {
-    let lab = Lab::new();
-    let run = |more: &str| {
-        lab.write("s.toml", format!("{LAST_REPLICA_LOSES_ITS_DISK}{more}"));
-        lab.run_line("isrlab replay s.toml --no-files")
-            .code(1)
-            .out_has("✗ The property committed-is-kept")
-    };
-    run("");
-    run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
-}
-
-#[test]
-fn a_replica_that_a_reassignment_removed_did_not_stay_out() {
-    let lab = Lab::new();
-    let scenario = r#"
-title = "x"
-duration = "60s"
-brokers = 3
-compare = "kafka-3.9"
-topic = [{ name = "a", replicas = [1, 2, 3] }]
-producer = [{ name = "p", rate = "1/s" }]
-[[fault]]
-name = "f"
-at = "5s"
-"#;
-    for (fault, stays_out) in [
-        ("kind = 'reassignment'\nreplicas = [1, 2]", false),
-        ("kind = 'crash'\nbroker = 3", true),
-    ] {
-        lab.write("s.toml", format!("{scenario}{fault}"));
-        let got = lab.run_line("isrlab replay s.toml --no-files").code(0);
-        let is_reported = unwrapped(&got.out).contains("left the ISR and stayed out");
-        assert_eq!(is_reported, stays_out, "{}", got.shown());
-    }
-}
-
-const LAST_REPLICA_LOSES_ITS_DISK: &str = r#"
-title = "x"
-duration = "120s"
-brokers = 2
-compare = "kafka-3.9"
-topic = [{ name = "a", replicas = [1, 2], min.insync.replicas = 2 }]
-producer = [{ name = "p", rate = "10/s" }]
-[[fault]]
-name = "follower"
-kind = "crash"
-broker = 2
-at = "10s"
-restart.after = "50s"
-[[fault]]
-name = "leader"
-kind = "disk-loss"
-broker = 1
-at = "30s"
-restart.after = "10s"
-"#;
-
-#[test]
-fn a_delay_that_outlasts_its_fault_does_not_violate_recovery() {
-    let lab = Lab::new();
-    let (cluster, _) = LAST_REPLICA_LOSES_ITS_DISK.split_once("[[fault]]").unwrap();
-    let fault = "name = \"f\"\nkind = \"link-delay\"\nclient.broker = 2\nat = \"5s\"\nfor = \"1s\"\nextra = \"400s\"";
-    lab.write("s.toml", format!("{cluster}[[fault]]\n{fault}"));
-    lab.run_line("isrlab replay s.toml --no-files")
-        .code(0)
-        .out_has("recovers (the run ends");
-}
-
-#[test]
-fn copying_gigabytes_in_a_second_gets_a_warning() {
-    let lab = Lab::new();
-    let scenario = "title = \"x\"\nduration = \"80s\"\nbrokers = 3\ncompare = \"kafka-4.4\"\n\
-                    [[topic]]\nname = \"a\"\nreplicas = [1, 2, 3]\n\
-                    [[producer]]\nname = \"p\"\nrate = \"50/s\"\nrecord.bytes = 1000000\n\
-                    [[fault]]\nname = \"f\"\nkind = \"disk-loss\"\nbroker = 3\nat = \"60s\"\nrestart.after = \"10s\"\n";
-    lab.write("s.toml", scenario);
-    let warning = "Warning: a broker copied";
-    lab.run_line("isrlab replay s.toml --no-files --set link.follower.latency=10us")
-        .code(0)
-        .out_has(warning);
-    assert!(
-        !lab.run_line("isrlab replay s.toml --no-files --duration 50s")
-            .out
-            .contains(warning)
-    );
-}
-
-fn scenarios() -> impl Strategy<Value = String> {
-    let fault = (0..5_usize, 1..4, 2..40, 1..30).prop_map(|(kind, broker, at, length)| match kind {
-        0 => format!("kind = \"pause\"\nbroker = {broker}\nat = \"{at}s\"\nfor = \"{length}s\""),
-        1 => {
-            format!("kind = \"disk-loss\"\nbroker = {broker}\nat = \"{at}s\"\nrestart.after = \"{length}s\"")
-        }
-        2 => format!("kind = \"crash\"\nbroker = {broker}\nat = \"{at}s\""),
-        _ => format!("kind = \"partition\"\nfrom = [{broker}, \"p\"]\nat = \"{at}s\"\nfor = \"{length}s\""),
-    });
-    let (versions, acks) = (["0.10.1", "2.6", "4.4"], ["0", "1", "\"all\""]);
-    (0..3_usize, 0..3_usize, prop::collection::vec(fault, 1..4)).prop_map(move |(version, setting, faults)| {
-        let faults = faults.iter().enumerate().map(|(at, fault)| format!("[[fault]]\nname = \"f{at}\"\n{fault}\n"));
-        format!(
-            "title = \"x\"\nduration = \"70s\"\nsample.every = \"5s\"\nbrokers = 3\ncompare = \"kafka-{}\"\n\
-             [[topic]]\nname = \"a\"\npartitions = 3\nreplication.factor = 3\n\
-             [[producer]]\nname = \"p\"\nrate = \"20/s\"\nacks = {}\n{}",
-            versions[version],
-            acks[setting],
-            faults.collect::<String>()
-        )
-    })
-}
-
-/// The values of one column of a CSV file.
-fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
-    let mut reader = csv::Reader::from_path(lab.path(file)).unwrap();
-    let index = reader
-        .headers()
-        .unwrap()
-        .iter()
-        .position(|head| head == name)
-        .unwrap();
-    reader
-        .records()
-        .map(|row| row.unwrap()[index].parse().unwrap_or(0.0))
-        .collect()
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
-
-    /// Python passes on the JSON document, and the action prints the text.
-    #[test]
-    fn all_outputs_show_the_same_numbers(scenario in scenarios()) {
-        let lab = Lab::new();
-        lab.write("s.toml", &scenario);
-        let text = unwrapped(&lab.run_line("isrlab replay s.toml --out o --junit junit.xml").out);
-        let data = lab.run_line("isrlab replay s.toml --no-files --format json").json();
-        let metric = |name: &str| data["cells"][0]["metrics"][name]["mean"].as_f64().unwrap();
-        let outcomes = ["records_kept", "records_lost", "records_failed", "records_pending"];
-        prop_assert_eq!(outcomes.map(metric).iter().sum::<f64>(), metric("records_offered"));
-        for name in outcomes.into_iter().chain(["produce_wait_ms_max", "unavailable_ms_max"]) {
-            prop_assert_eq!(column(&lab, "o/summary.csv", name), [metric(name)]);
-        }
-        let sum = |file: &str, name: &str| column(&lab, file, name).into_iter().sum::<f64>();
-        let max = |file: &str, name: &str| column(&lab, file, name).into_iter().fold(0.0, f64::max);
-        let (lost, wait) = (metric("records_lost"), metric("produce_wait_ms_max"));
-        prop_assert_eq!([sum("o/incidents.csv", "records_lost"), sum("o/overview.csv", "records_lost")], [lost; 2]);
-        prop_assert_eq!(sum("o/overview.csv", "records_offered"), metric("records_offered"));
-        prop_assert_eq!(max("o/overview.csv", "produce_wait_max_ms"), wait);
-        prop_assert_eq!(max("o/incidents.csv", "unavailable_max_ms"), metric("unavailable_ms_max"));
-
-        let request = json!({ "type": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
-        let control = Control { stop: &false.into(), progress: &|_| {} };
-        let playground: Value = serde_json::from_str(&isrlab_playground::respond(&request, 1, control)).unwrap();
-        if metric("records_delayed") > 0.0 {
-            prop_assert_eq!(max("o/incidents.csv", "produce_wait_max_ms"), wait);
-            let wait = human::duration(wait);
-            prop_assert!(text.contains(&unwrapped(&wait)) && lab.read("o/report.html").contains(&wait), "{wait} in {text}");
-        }
-        let wanted = format!("records were lost: {} of {}", human::count(lost), human::count(metric("records_acked")));
-        for output in [text, lab.read("o/report.html"), data["verdict"].to_string(), playground["verdict"].to_string()] {
-            prop_assert!(output.contains(&wanted) == (lost > 0.0), "{wanted:?} in {output:.3000}");
-        }
-        let violations = data["checks"].as_array().unwrap().iter().map(|total| &total["check"]);
-        let records: Vec<f64> = violations.filter(|one| one["name"] == "committed-is-kept").filter_map(|one| one["violation"]["records"].as_f64()).collect();
-        prop_assert_eq!(records.iter().sum::<f64>(), lost);
-        let junit = lab.read("junit.xml");
-        prop_assert!(records.iter().all(|&count| junit.contains(&human::plural(count, "record", "records"))), "{junit}");
-    }
-}
-
-#[test]
 fn only_a_condition_that_requires_a_loss_expects_it() {
     let lab = Lab::new();
     let scenario = isrlab_scenarios::Scenario::from_library("acks-one-loses").unwrap();
@@ -428,4 +212,87 @@ fn a_shorter_run_excuses_no_expectation_of_a_file() {
         lab.run_line("isrlab replay s.toml --no-files --strict --duration 5s")
             .code(1);
     }
+}
+
+#[test]
+fn a_partition_that_is_never_writable_is_unavailable() {
+    let command = "replay never-writable.toml --strict";
+    run(command).code(1).out_has("below min");
+    // The last records wait beyond the end of the load.
+    assert!(metric(command, "unavailable_ms_max") > 60_000.0);
+    let command = "replay gate.toml --set min.insync.replicas=4 --profile kafka-3.3";
+    run(command).out_has("3 partitions not healthy at the end");
+    assert!(metric(command, "unavailable_ms_max") > 120_000.0);
+}
+
+#[test]
+fn more_seeds_do_not_hide_a_fault_that_never_happened() {
+    let lab = lab();
+    let fault = "[[fault]]\nname = 'second'\nkind = 'crash'\nbroker = 2\nat = '1s'\nuntil = '18s'\n\
+                 after = 'isr-shrink'\nrestart.after = '1s'";
+    lab.write("s.toml", lab.read("no-expectation.toml") + "\n" + fault);
+    let run = |options: &str| run_in(&lab, &format!("sweep s.toml --strict --no-files {options}"));
+    let missed = (1..=8)
+        .filter(|seed| run(&format!("--seed {seed} --seeds 1")).code == 3)
+        .count();
+    assert!((1..8).contains(&missed));
+    run("--seeds 8")
+        .code(3)
+        .out_has(&format!("in {missed} of 8 runs"));
+}
+
+#[test]
+fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
+    let command = "isrlab replay gate.toml --no-files --junit gate.toml/j.xml";
+    lab().run_line(command).code(3).out_has("\n? ");
+    run_in(&lab(), "check isr --profile post-4485 --timeout 1ms").code(3);
+}
+
+#[test]
+fn a_strict_search_does_not_spare_weak_settings() {
+    for min_isr in [1, 2] {
+        run(&format!(
+            "fuzz no-expectation.toml --seeds 100 --strict --set min.insync.replicas={min_isr}"
+        ))
+        .code(1);
+    }
+}
+
+#[test]
+fn a_fault_that_never_happens_is_no_pass() {
+    for command in [
+        "sweep gate.toml --seeds 1 --duration 9s --vary min.insync.replicas=2,3",
+        "replay gate.toml --duration 9s",
+        "sweep never.toml --seeds 2",
+    ] {
+        run(&format!("{command} --strict"))
+            .code(3)
+            .out_has("never happened");
+        assert!(
+            !run(command)
+                .code(0)
+                .out_has("never happened")
+                .out
+                .contains('✓')
+        );
+    }
+}
+
+#[test]
+fn an_event_that_never_happened_is_later_than_the_run() {
+    run("replay late-shrink.toml").code(0);
+}
+
+#[test]
+fn an_invariant_can_limit_an_outage() {
+    let lab = lab();
+    lab.write(
+        "writable.toml",
+        "[[invariant]]\nname = 'leader'\ncondition = 'writable'\nwithin = '2s'",
+    );
+    run_in(
+        &lab,
+        "replay no-expectation.toml --invariants writable.toml --strict --no-files",
+    )
+    .code(1);
 }

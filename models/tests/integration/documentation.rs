@@ -11,7 +11,7 @@ use crate::command::results;
 
 /// Compares each marked block with the results of its command.
 fn assert_up_to_date(page: &str) {
-    let path = format!("{}/../docs/findings/{page}", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../../docs/findings/{page}", env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(&path).expect("the page is there");
     let mut parts = text.split("<!-- check ");
     let mut updated = parts.next().expect("a beginning").to_owned();

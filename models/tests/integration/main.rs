@@ -1,11 +1,10 @@
 //! Tests of the models.
 
+mod checker;
 mod cluster;
 mod command;
 mod documentation;
 mod expected_results;
-#[path = "../../checker/tests/integration/grid.rs"]
-mod grid;
 mod isr_bisimulation;
 mod isr_bounds;
 mod isr_conformance;

@@ -4,7 +4,7 @@ use isrlab_checker::trace::{Change, Trace};
 use isrlab_checker::{Describe, Limits, check};
 use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
 
-use crate::grid::Grid;
+use crate::checker::grid::Grid;
 
 fn counterexamples<M: Describe>(model: &M) -> Vec<Trace> {
     let report = check(model, &Limits::default(), &mut |_| ());

@@ -139,7 +139,7 @@ pub(crate) fn scripted(
     })
 }
 
-pub(crate) fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
+fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
     let expectations = ExpectationObserver::new(&cell.scenario, &cell.spec.profile);
     Run::new(cell, seed, &expectations, summary)
 }

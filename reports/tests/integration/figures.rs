@@ -107,7 +107,7 @@ fn assert_steps(line: &[Point], rows: &[&Record], value: impl Fn(&Record) -> Opt
 /// A page once drew the new leader of orders-0 as a follower that was 130 s behind, and no limit.
 #[test]
 fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
-    let text = include_str!("../../../cli/tests/gate/zone-cut.toml");
+    let text = include_str!("../../../scenarios/tests/cases/verdicts/zone-cut.toml");
     let report = run(&plan_of(text, "zone-cut", &["kafka-4.1"], 1));
     let [leader_cut, _follower_cut] = panels(&report, "timeline") else {
         panic!("the 24 partitions have two kinds of history")
@@ -269,7 +269,8 @@ fn the_lanes_of_logs_equal_their_table() {
 /// Broker 1 is elected from outside the ISR, between two samples.
 #[test]
 fn the_lanes_equal_the_events() {
-    let text = include_str!("../../../cli/tests/cases/removed-replica-is-elected.toml");
+    let text =
+        include_str!("../../../scenarios/tests/cases/verdicts/removed-replica-is-elected.toml");
     let text = format!("sample.every = '20s'\n{text}");
     let report = run(&plan_of(&text, "demo", &["kafka-4.4"], 1));
     let (row, table) = (
@@ -363,7 +364,7 @@ fn lines_run_over_numbers_and_never_join_categories() {
 
 #[test]
 fn the_overview_draws_waits_that_end_after_the_load() {
-    let text = include_str!("../../../cli/tests/gate/second-broker-dies.toml");
+    let text = include_str!("../../../scenarios/tests/cases/verdicts/second-broker-dies.toml");
     // The last fault would begin after the end.
     let (text, _) = text.rsplit_once("[[fault]]").unwrap();
     let report = run(&plan_of(

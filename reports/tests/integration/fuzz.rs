@@ -1,15 +1,14 @@
 //! Searches with random scenarios. `cli/tests/integration/fuzz.rs` tests the command.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use isrlab_runner::folder::CommandKind;
-use isrlab_runner::{Control, Parts, Plan, Seeds, Status, run_unobserved};
+use isrlab_runner::{Plan, Seeds, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::properties::Property;
 use serde_json::json;
 
-use crate::common::{control, run};
+use crate::common::run;
 
 const TEXT: &str = r#"title = "small"
 duration = "20s"
@@ -60,21 +59,4 @@ fn slow_starts_leave_time_to_test_recovery() {
     });
     let tested: u64 = results.checks.iter().map(|it| it.runs).sum();
     assert!(2 * tested > results.runs_finished, "{tested}");
-}
-
-#[test]
-#[ignore = "waits for the interval between two saves: .ci/full searches"]
-fn a_campaign_is_saved_while_it_runs() {
-    let (lab, stop) = (tempfile::tempdir().unwrap(), &AtomicBool::new(false));
-    let plan = plan(TEXT, 1_024, 1);
-    let progress = &|_: &_| match Parts::open(&plan, lab.path(), control(stop))
-        .unwrap()
-        .runs_resumed
-    {
-        0 => std::thread::sleep(Duration::from_secs(2)),
-        _ => stop.store(true, Ordering::Relaxed),
-    };
-    let mut parts = Parts::open(&plan, lab.path(), Control { stop, progress }).unwrap();
-    parts.run(&run_unobserved).unwrap();
-    assert!(stop.load(Ordering::Relaxed));
 }

@@ -164,7 +164,7 @@ fn a_lag_that_misses_a_failed_write_is_wrong() {
 #[test]
 fn a_failed_task_is_a_warning_that_names_the_error() {
     let parts = ["failed with INVALID_TIMESTAMP", "copy east-0 50"];
-    let text = include_str!("../../../cli/tests/simulator/mirror-timestamps.toml");
+    let text = include_str!("../../../scenarios/tests/cases/timestamps/mirror-timestamps.toml");
     assert_reads(
         &replay_under(text, &["kafka-4.4"], 1),
         Mark::Warning,
@@ -176,11 +176,11 @@ fn a_failed_task_is_a_warning_that_names_the_error() {
 fn duplicated_and_skipped_records_are_warnings() {
     for (text, part) in [
         (
-            include_str!("../../../cli/tests/simulator/mirror-crash.toml"),
+            include_str!("../../../scenarios/tests/cases/lag/mirror-crash.toml"),
             "! Mirroring duplicated",
         ),
         (
-            include_str!("../../../cli/tests/simulator/delete-ignored-mirror.toml"),
+            include_str!("../../../scenarios/tests/cases/lag/delete-ignored-mirror.toml"),
             "skipped records: 100",
         ),
     ] {

@@ -10,6 +10,5 @@ mod fuzz;
 mod lag;
 mod logs;
 mod narrator;
-mod parts;
 mod results;
-mod sweep;
+mod sweep_tables;

@@ -1,10 +1,14 @@
 //! The results of a replay, and its exit code.
 
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
 use isrlab_runner::{CheckKind, ExitCode, Plan, Status};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::RunSummary;
 
-use crate::common::{DEMO, assert_has, plan, plan_of, scripted, summary, violating};
+use crate::common::{DEMO, assert_has, plan, plan_of, sample, scripted, summary, violating};
 
 #[test]
 fn expectations_decide_the_exit_code() {
@@ -93,4 +97,27 @@ fn a_self_check_that_fails_in_a_repetition_names_the_fix() {
 fn a_run_without_events_is_no_success() {
     let report = scripted(&plan(&["pre-4485"], 1), |_, _, _| RunSummary::default());
     assert_eq!(report.exit_code(), ExitCode::NothingRan);
+}
+
+#[test]
+fn runs_that_finish_out_of_order_are_written_in_order() {
+    let finished = AtomicUsize::new(0);
+    let [three, one] = [3, 1].map(|threads| {
+        let plan = Plan {
+            threads,
+            ..plan(&["pre-4485"], 4)
+        };
+        let report = scripted(&plan, |_, seed, observer| {
+            while seed == 1 && finished.load(Relaxed) < 3 {
+                std::thread::yield_now();
+            }
+            // These rows do not fit in the buffer.
+            (0..500).for_each(|step| sample(SimTime::from_millis(step * 10), observer));
+            finished.fetch_add(1, Relaxed);
+            summary()
+        });
+        report.read("timeline.csv")
+    });
+    assert!(three == one);
+    assert_eq!(one.lines().count(), 1 + 4 * 500 * 3);
 }

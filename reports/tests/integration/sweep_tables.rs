@@ -1,13 +1,11 @@
-//! Sweeps: the order of the grid, failing runs, and refused plans.
-
-use std::sync::atomic::AtomicBool;
+//! The tables and the text of a sweep.
 
 use isrlab_runner::{CheckKind, ExitCode, Plan, Seeds, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::RunSummary;
 
-use crate::common::{assert_has, control, run, scripted, summary, varied, violating};
+use crate::common::{assert_has, run, scripted, summary, varied, violating};
 
 const TEXT: &str = r#"
 title = "t"
@@ -141,29 +139,6 @@ fn an_expectation_that_applies_to_no_cell_does_not_pass_strict() {
 }
 
 #[test]
-fn a_grid_that_cannot_be_run_is_refused() {
-    for (vary, seeds, reason) in [
-        (&["link.folower.latency=1ms,2ms"][..], 1, "cannot be set"),
-        (
-            &["link.follower.latency.median=1ms,fast"],
-            1,
-            "median=fast under pre-4485",
-        ),
-        (&[VARY[0], VARY[0]], 1, "varied twice"),
-        (&["seed=1,2"], 1, "--seeds"),
-        (&["compare=pre-4485,equal-leo"], 1, "--profile"),
-        (&["properties.duration=1s,2s"], 1, "varied and set"),
-        (&[], 0, "0 runs"),
-    ] {
-        let mut plan = plan(TEXT, vary, seeds);
-        let overrides = [("duration", "7s")];
-        plan.scenario = plan.scenario.with_overrides(&overrides).unwrap();
-        let error = plan.check(control(&AtomicBool::new(false))).unwrap_err();
-        assert_has(&error.to_string(), &[reason]);
-    }
-}
-
-#[test]
 fn only_a_key_that_makes_no_difference_is_named() {
     let text = run(&plan(TEXT, &[VARY[1], "title=a,b"], 1)).document.text();
     assert_has(&text, &["title made no difference"]);
@@ -176,16 +151,4 @@ fn a_varied_key_does_not_repeat_a_column() {
     for file in ["summary.csv", "cells.csv", "checks.csv"] {
         assert_eq!(report.rows(file)[0]["duration_ms"], "200");
     }
-}
-
-#[test]
-fn a_varied_value_replaces_a_set_one() {
-    let mut plan = plan(TEXT, &["duration=200ms,300ms"], 1);
-    plan.scenario = plan.scenario.with_overrides(&[("duration", "7s")]).unwrap();
-    plan.check(control(&AtomicBool::new(false))).unwrap();
-    assert_eq!(plan.prepare(0).unwrap().spec.duration.as_millis(), 200);
-    assert_has(
-        &plan.scenario.notes(&plan.axes).concat(),
-        &["duration=7s changes nothing"],
-    );
 }

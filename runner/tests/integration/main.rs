@@ -1,6 +1,6 @@
-//! Property tests of the simulator. Their scenarios come from the generator of `isrlab fuzz`.
+//! Tests of the runner, and property tests of the simulator on scenarios from the generator of `isrlab fuzz`.
 //!
-//! A failure prints a scenario file, which `isrlab replay`, `isrlab trace` and `isrlab shrink` can run.
+//! A failed property test prints a scenario file, which `isrlab replay`, `isrlab trace` and `isrlab shrink` can run.
 
 mod common;
 mod determinism;
@@ -8,5 +8,7 @@ mod generator;
 mod history;
 mod invariants;
 mod naive;
+mod parts;
 mod recovery;
 mod relations;
+mod sweep;

@@ -3,39 +3,46 @@
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::time::Duration;
 
-use isrlab_runner::{Control, ExitCode, Parts, Plan, Progress, RunError, parallel, run_unobserved};
+use isrlab_runner::folder::CommandKind;
+use isrlab_runner::{
+    Control, ExitCode, Parts, Plan, Progress, RunError, Seeds, parallel, run_unobserved,
+};
+use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 
-use crate::common::{assert_has, control, judged, plan, sample, scripted, summary};
+const TEXT: &str = "
+    title = 't'
+    duration = '300ms'
+    compare = ['pre-4485', 'post-4485']
+    brokers = 2
+    topic = [{ name = 't', replicas = [1, 2] }]
+    producer = [{ name = 'p', rate = '100/s' }]
+    link.follower.latency = { kind = 'log-normal', median = '5ms', sigma = 0.5 }
+";
 
-#[test]
-fn runs_that_finish_out_of_order_are_written_in_order() {
-    let finished = AtomicUsize::new(0);
-    let [three, one] = [3, 1].map(|threads| {
-        let plan = Plan {
-            threads,
-            ..plan(&["pre-4485"], 4)
-        };
-        let report = scripted(&plan, |_, seed, observer| {
-            while seed == 1 && finished.load(Relaxed) < 3 {
-                std::thread::yield_now();
-            }
-            // These rows do not fit in the buffer.
-            (0..500).for_each(|step| sample(SimTime::from_millis(step * 10), observer));
-            finished.fetch_add(1, Relaxed);
-            summary()
-        });
-        report.read("timeline.csv")
-    });
-    assert!(three == one);
-    assert_eq!(one.lines().count(), 1 + 4 * 500 * 3);
+/// Returns a sweep under two profiles, with `count` seeds.
+pub(crate) fn plan(vary: &[&str], count: u64) -> Plan {
+    Plan {
+        kind: CommandKind::Sweep,
+        axes: vary.iter().map(|axis| axis.parse().unwrap()).collect(),
+        seeds: Seeds { first: 1, count },
+        ..Plan::replay(Scenario::parse(TEXT, "t.toml").unwrap(), "t.toml")
+    }
+}
+
+pub(crate) fn control(stop: &AtomicBool) -> Control<'_> {
+    Control {
+        stop,
+        progress: &|_| {},
+    }
 }
 
 #[test]
 fn an_interrupted_plan_repeats_no_run() {
     // Each part has two runs, and one part is in both cells.
-    let mut plan = plan(&["pre-4485", "post-4485"], 129);
+    let mut plan = plan(&[], 129);
     let (lab, runs) = (tempfile::tempdir().unwrap(), AtomicUsize::new(0));
     for (stop_at, threads) in [(1, 1), (20, 3), (129, 2), (258, 2)] {
         plan.threads = threads;
@@ -45,7 +52,7 @@ fn an_interrupted_plan_repeats_no_run() {
         let ran = parts.run(&|cell, seed, keep_going| {
             Ok(keep_going(SimTime::ZERO).then(|| {
                 stop.fetch_or(runs.fetch_add(1, Relaxed) + 1 == stop_at, Relaxed);
-                judged(cell, seed, summary()).record
+                run_unobserved(cell, seed, &mut |_| true).unwrap().unwrap()
             }))
         });
         let results = ran.and_then(|()| parts.results(|_| Ok(()))).unwrap();
@@ -69,27 +76,26 @@ fn progress_reaches_the_total() {
         stop: &AtomicBool::new(false),
         progress: &|progress| *last.lock().unwrap() = *progress,
     };
-    let plan = plan(&["pre-4485", "post-4485"], 2);
+    let plan = plan(&[], 2);
     let mut parts = Parts::open(&plan, lab.path(), control).unwrap();
     parts.run(&run_unobserved).unwrap();
     let last = *last.lock().unwrap();
     assert_eq!([last.runs, last.runs_done], [4; 2]);
-    assert_eq!(
-        [last.virtual_ns, last.virtual_ns_done],
-        [120_000_000_000; 2]
-    );
+    assert_eq!([last.virtual_ns, last.virtual_ns_done], [1_200_000_000; 2]);
 }
 
 #[test]
 fn a_refused_run_is_bad_input_and_names_its_cell() {
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
-    let plan = plan(&["pre-4485"], 3);
+    let mut plan = plan(&[], 3);
+    plan.profiles.truncate(1);
     let mut parts = Parts::open(&plan, lab.path(), control(&stop)).unwrap();
     let error = parts
         .run(&|_, _, _| Err(RunError::refused("why")))
         .unwrap_err();
     assert_eq!(error.exit_code(), ExitCode::BadInput);
-    assert_has(&error.to_string(), &["pre-4485", "why"]);
+    let text = error.to_string();
+    assert!(text.contains("pre-4485") && text.contains("why"), "{text}");
 }
 
 #[test]
@@ -99,4 +105,29 @@ fn a_panic_in_one_thread_reaches_the_caller() {
         assert!(index != 1, "as planned");
         Ok(Some(()))
     });
+}
+
+#[test]
+#[ignore = "waits for the interval between two saves: .ci/full searches"]
+fn a_campaign_is_saved_while_it_runs() {
+    let (lab, stop) = (tempfile::tempdir().unwrap(), &AtomicBool::new(false));
+    let plan = Plan {
+        kind: CommandKind::Fuzz,
+        seeds: Seeds {
+            first: 5,
+            count: 1_024,
+        },
+        threads: 1,
+        ..Plan::replay(isrlab_runner::fuzz::random_cluster(), "random")
+    };
+    let progress = &|_: &_| match Parts::open(&plan, lab.path(), control(stop))
+        .unwrap()
+        .runs_resumed
+    {
+        0 => std::thread::sleep(Duration::from_secs(2)),
+        _ => stop.store(true, Relaxed),
+    };
+    let mut parts = Parts::open(&plan, lab.path(), Control { stop, progress }).unwrap();
+    parts.run(&run_unobserved).unwrap();
+    assert!(stop.load(Relaxed));
 }

@@ -220,7 +220,7 @@ fn each_election_names_its_cause() {
         "kind = 'crash', at = '20s', broker = 4, restart.after = '30s'",
     ];
     for version in ["1.1", "2.8", "3.9", "4.4"] {
-        let rebalance = include_str!("../cases/election-label.toml");
+        let rebalance = include_str!("../cases/failover/election-label.toml");
         check(version, rebalance, &["shutdown", "preferred-election"]);
         check(
             version,
@@ -249,7 +249,7 @@ fn each_election_names_its_cause() {
 
 #[test]
 fn an_added_replica_counts_as_missing_before_kip_352() {
-    let text = include_str!("../cases/added-replica-old-kafka.toml");
+    let text = include_str!("../cases/isr/added-replica-old-kafka.toml");
     for (version, seconds) in [("0.10.2", 21), ("2.4", 21), ("2.5", 0), ("4.4", 0)] {
         let health = crate::fault_runs::run_text(version, text)
             .summary

@@ -1,37 +1,41 @@
-//! Regression scenarios, one for each rule of Kafka. A file that must be refused begins with `# refused: REASON`.
+//! The regression scenarios in `tests/cases`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::Scenario;
 
 use crate::outcome::unmet_expectations;
 
+fn files() -> impl Iterator<Item = PathBuf> {
+    let entries = |folder: PathBuf| folder.read_dir().unwrap().map(|it| it.unwrap().path());
+    entries(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases")).flat_map(entries)
+}
+
+/// Returns the path of a file, whatever its subject.
+pub(crate) fn path(file: &str) -> PathBuf {
+    files().find(|path| path.ends_with(file)).expect(file)
+}
+
+/// Loads a scenario with more tables.
+pub(crate) fn load(name: &str, tables: &str) -> Scenario {
+    let text = std::fs::read_to_string(path(&format!("{name}.toml"))).unwrap();
+    Scenario::parse(&(text + tables), name).unwrap()
+}
+
+pub(crate) fn set(scenario: &Scenario, pairs: &str) -> Scenario {
+    let pairs = pairs.split(' ').filter_map(|pair| pair.split_once('='));
+    scenario.with_overrides(&Vec::from_iter(pairs)).unwrap()
+}
+
+/// Only the cases about verdicts may have an expectation that is violated or not tested.
 #[test]
 fn every_case_behaves_like_kafka() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
-    let mut files: Vec<_> = folder
-        .read_dir()
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
-    files.sort();
+    let scenarios = files()
+        .filter(|file| file.extension() == Some("toml".as_ref()))
+        .filter(|file| !file.parent().unwrap().ends_with("verdicts"))
+        .map(|file| Scenario::from_path(file, false).unwrap_or_else(|error| panic!("{error}")));
     let mut wrong = String::new();
-    for file in files {
-        let text = std::fs::read_to_string(&file).unwrap();
-        if let Some(reason) = text
-            .lines()
-            .next()
-            .and_then(|line| line.strip_prefix("# refused: "))
-        {
-            let refused = Scenario::from_path(&file, false)
-                .err()
-                .map(|error| error.to_string());
-            if !refused.as_ref().is_some_and(|error| error.contains(reason)) {
-                wrong += &format!("{} was to be refused: {refused:?}\n", file.display());
-            }
-            continue;
-        }
-        let scenario = Scenario::from_path(&file, false).unwrap_or_else(|error| panic!("{error}"));
+    for scenario in scenarios.filter(|it| !it.expectations().is_empty()) {
         for profile in scenario.profiles() {
             wrong += &unmet_expectations(&scenario, profile, scenario.seed());
         }
@@ -39,10 +43,18 @@ fn every_case_behaves_like_kafka() {
     assert!(wrong.is_empty(), "\n{wrong}");
 }
 
+#[test]
+fn a_delivery_timeout_below_the_request_timeout_is_refused() {
+    let file = path("delivery-below-request-timeout.toml");
+    let error = Scenario::from_path(file, false).unwrap_err().to_string();
+    let reason = "delivery.timeout.ms is 10s; it must be at least linger.ms + request.timeout.ms";
+    assert!(error.contains(reason), "{error}");
+}
+
 /// Kafka 3.3 opens its ports before it is unfenced, and 4.4 after it.
 #[test]
 fn no_restarted_broker_serves_its_old_epoch_however_slowly_it_applies_metadata() {
-    let lines = include_str!("../cases/restarted-leader.toml").lines();
+    let lines = include_str!("../cases/failover/restarted-leader.toml").lines();
     let lines = lines.map(|line| match line.split(" = ").next() {
         Some("compare") => "compare = ['kafka-3.3', 'kafka-4.4']",
         Some("fixed") => "",

@@ -114,7 +114,7 @@ fn workers_and_connectors_are_read_in_each_layout() {
         let expected = "tasks.max=2 producer.override.linger.ms=7 producer.override.retries=3";
         assert!(check(texts, "mirror.A", expected).is_empty(), "{texts:?}");
     }
-    let text = include_str!("../../../cli/tests/gate/mirror-settings.yaml");
+    let text = include_str!("../cases/lag/mirror-settings.yaml");
     assert!(check(&[text], "mirror.A", "producer.override.batch.size=65536").is_empty());
 }
 

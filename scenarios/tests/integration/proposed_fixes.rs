@@ -40,9 +40,9 @@ fn a_leader_that_keeps_its_proposal_loses_nothing() {
 fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
     for text in [
         include_str!("../../library/open-bugs/removed-replica-elected.toml"),
-        include_str!("../cases/removed-replica-cancelled.toml"),
-        include_str!("../cases/removed-replica-fewer-replicas.toml"),
-        include_str!("../cases/removed-replica-no-leader.toml"),
+        include_str!("../cases/failover/removed-replica-cancelled.toml"),
+        include_str!("../cases/failover/removed-replica-fewer-replicas.toml"),
+        include_str!("../cases/failover/removed-replica-no-leader.toml"),
     ] {
         assert_fixed(text, "removed-replica-elected", "forgotten-proposal");
     }
@@ -56,7 +56,7 @@ fn a_leader_that_applies_a_higher_min_isr_first_loses_nothing() {
 
 #[test]
 fn a_leader_without_the_new_min_isr_cannot_shrink_the_isr() {
-    let text = include_str!("../cases/stale-min-isr-shrink.toml");
+    let text = include_str!("../cases/isr/stale-min-isr-shrink.toml");
     assert_fixed(text, "stale-min-isr", "cleared-elr");
 }
 
@@ -70,7 +70,7 @@ fn a_min_isr_for_each_partition_loses_nothing() {
 fn an_elr_that_survives_a_new_min_isr_provides_a_leader() {
     for text in [
         include_str!("../../library/open-bugs/cleared-elr.toml"),
-        include_str!("../cases/cleared-elr-disk-loss.toml"),
+        include_str!("../cases/failover/cleared-elr-disk-loss.toml"),
     ] {
         assert_fixed(text, "cleared-elr", "stale-min-isr");
     }
@@ -108,7 +108,7 @@ fn a_reassignment_that_replaces_both_lists_completes() {
 fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
     for text in [
         include_str!("../../library/open-bugs/reassigned-below-min-isr.toml"),
-        include_str!("../cases/reassigned-below-min-isr-3.toml"),
+        include_str!("../cases/failover/reassigned-below-min-isr-3.toml"),
     ] {
         assert_fixed(text, "reassigned-below-min-isr", "removed-replica-elected");
     }

@@ -215,7 +215,7 @@ fn a_stalled_fetcher_continues_after_its_time_a_new_epoch_or_a_restart() {
 /// have 32 bytes for the partition.
 #[test]
 fn empty_responses_use_the_quota_of_a_leader() {
-    let case = include_str!("../cases/throttle-of-one-byte.toml");
+    let case = include_str!("../cases/isr/throttle-of-one-byte.toml");
     for (version, rate, at, joins) in [
         ("4.4", 1, "0s", 0),
         ("4.4", 25, "15s", 0),

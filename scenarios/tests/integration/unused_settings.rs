@@ -1,38 +1,8 @@
-//! Unfinished waits and unused settings never pass for success. The inputs are in `cli/tests/gate`.
+//! A setting takes effect, or is reported as unused.
 
-use std::path::{Path, PathBuf};
+use isrlab_scenarios::{Axis, RuleFile, Scenario};
 
-use isrlab_scenarios::Status::{Held, NotTested, Violated};
-use isrlab_scenarios::{Axis, ExpectationObserver, RuleFile, Scenario, Verdict};
-use isrlab_sim::summary::RunSummary;
-use isrlab_sim::{RunOptions, Simulation};
-
-fn path(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../cli/tests/gate")
-        .join(file)
-}
-
-/// Loads a scenario with more tables.
-fn load(name: &str, tables: &str) -> Scenario {
-    let text = std::fs::read_to_string(path(&format!("{name}.toml"))).unwrap();
-    Scenario::parse(&(text + tables), name).unwrap()
-}
-
-fn set(scenario: &Scenario, pairs: &str) -> Scenario {
-    let pairs = pairs.split(' ').filter_map(|pair| pair.split_once('='));
-    scenario.with_overrides(&Vec::from_iter(pairs)).unwrap()
-}
-
-fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
-    let profile = &scenario.profiles()[0];
-    let mut cluster = Simulation::new(&scenario.cluster_spec(profile).unwrap(), 1).unwrap();
-    let mut observer = ExpectationObserver::new(scenario, profile);
-    let options = RunOptions { sample_every: None };
-    let (_, summary) = cluster.run(&options, &mut observer, &mut |_| true).unwrap();
-    let verdicts = scenario.evaluate(profile, &observer, &summary);
-    (summary, verdicts)
-}
+use crate::cases::{load, path, set};
 
 fn with_file(scenario: &Scenario, file: &str) -> Scenario {
     scenario.with_properties(&[path(file)]).unwrap()
@@ -44,68 +14,6 @@ fn min_isr(scenario: &Scenario) -> Option<usize> {
         .unwrap()
         .effective_min_isrs()
         .next()
-}
-
-#[test]
-fn a_limit_applies_to_the_whole_wait() {
-    for (name, overrides, expected) in [
-        ("gate", "", Held),
-        ("gate", "duration=15s", Held),
-        ("gate", "duration=10500ms", Held),
-        ("never-writable", "", Violated),
-        ("never-writable", "duration=5s", Violated),
-        ("p99-of-survivors", "fault.dies.at=119500ms", Held),
-        ("p99-of-survivors", "min.insync.replicas=3", Violated),
-        (
-            "p99-of-survivors",
-            "min.insync.replicas=3 fault.dies.kind=shutdown producer.app.retries=0",
-            Violated,
-        ),
-        ("late-shrink", "", Held),
-        ("late-shrink", "duration=19s", NotTested),
-    ] {
-        let verdict = run(&set(&load(name, ""), overrides)).1.remove(0);
-        assert_eq!(verdict.status, expected, "{name} {overrides}: {verdict:?}");
-    }
-}
-
-#[test]
-fn a_partition_that_is_never_writable_is_never_healthy() {
-    let (summary, _) = run(&set(
-        &load("gate", ""),
-        "min.insync.replicas=4 compare=kafka-3.3",
-    ));
-    assert!(summary.history.outages.observed.longest().as_secs() >= 120);
-    assert_eq!(summary.history.open_outages, [0, 1, 2]);
-    assert_eq!(summary.history.recovery_time, None);
-    assert_eq!(summary.history.violations, []);
-}
-
-#[test]
-fn a_partition_with_a_dead_leader_is_not_writable() {
-    for (within, expected) in [("2s", Some(12)), ("10s", None)] {
-        let table =
-            format!("[[invariant]]\nname = 'w'\ncondition = 'writable'\nwithin = '{within}'");
-        let (summary, _) = run(&load("no-expectation", &table));
-        assert_eq!(
-            summary.invariants[0]
-                .violation
-                .as_ref()
-                .map(|it| it.at.as_secs()),
-            expected
-        );
-    }
-}
-
-#[test]
-fn a_replica_that_leaves_at_the_end_has_not_stayed_out() {
-    for (duration, expected) in [("duration=19s", (0, 3)), ("duration=25s", (3, 0))] {
-        let (summary, _) = run(&set(&load("gate", ""), duration));
-        assert_eq!(
-            (summary.replicas_stayed_out, summary.replicas_left_at_end),
-            expected
-        );
-    }
 }
 
 #[test]

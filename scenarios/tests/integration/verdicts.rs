@@ -9,6 +9,9 @@ use isrlab_sim::event::{
 };
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::{MetricId, RunSummary};
+use isrlab_sim::{RunOptions, Simulation};
+
+use crate::cases::{load, set};
 
 fn scenario(expect: &str) -> Scenario {
     let text = format!(
@@ -418,4 +421,76 @@ fn another_duration_keeps_the_sample_of_an_expectation() {
     let written = scenario("of = 'b-0'\nat = '20.1s'\nholds = 'hw > 0'");
     let longer = written.with_overrides(&[("duration", "300s")]).unwrap();
     assert_eq!(longer.sample_every().to_string(), "100ms");
+}
+
+fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
+    let profile = &scenario.profiles()[0];
+    let mut cluster = Simulation::new(&scenario.cluster_spec(profile).unwrap(), 1).unwrap();
+    let mut observer = ExpectationObserver::new(scenario, profile);
+    let options = RunOptions { sample_every: None };
+    let (_, summary) = cluster.run(&options, &mut observer, &mut |_| true).unwrap();
+    let verdicts = scenario.evaluate(profile, &observer, &summary);
+    (summary, verdicts)
+}
+
+#[test]
+fn a_limit_applies_to_the_whole_wait() {
+    for (name, overrides, expected) in [
+        ("gate", "", Held),
+        ("gate", "duration=15s", Held),
+        ("gate", "duration=10500ms", Held),
+        ("never-writable", "", Violated),
+        ("never-writable", "duration=5s", Violated),
+        ("p99-of-survivors", "fault.dies.at=119500ms", Held),
+        ("p99-of-survivors", "min.insync.replicas=3", Violated),
+        (
+            "p99-of-survivors",
+            "min.insync.replicas=3 fault.dies.kind=shutdown producer.app.retries=0",
+            Violated,
+        ),
+        ("late-shrink", "", Held),
+        ("late-shrink", "duration=19s", NotTested),
+    ] {
+        let verdict = run(&set(&load(name, ""), overrides)).1.remove(0);
+        assert_eq!(verdict.status, expected, "{name} {overrides}: {verdict:?}");
+    }
+}
+
+#[test]
+fn a_partition_that_is_never_writable_is_never_healthy() {
+    let (summary, _) = run(&set(
+        &load("gate", ""),
+        "min.insync.replicas=4 compare=kafka-3.3",
+    ));
+    assert!(summary.history.outages.observed.longest().as_secs() >= 120);
+    assert_eq!(summary.history.open_outages, [0, 1, 2]);
+    assert_eq!(summary.history.recovery_time, None);
+    assert_eq!(summary.history.violations, []);
+}
+
+#[test]
+fn a_partition_with_a_dead_leader_is_not_writable() {
+    for (within, expected) in [("2s", Some(12)), ("10s", None)] {
+        let table =
+            format!("[[invariant]]\nname = 'w'\ncondition = 'writable'\nwithin = '{within}'");
+        let (summary, _) = run(&load("no-expectation", &table));
+        assert_eq!(
+            summary.invariants[0]
+                .violation
+                .as_ref()
+                .map(|it| it.at.as_secs()),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_replica_that_leaves_at_the_end_has_not_stayed_out() {
+    for (duration, expected) in [("duration=19s", (0, 3)), ("duration=25s", (3, 0))] {
+        let (summary, _) = run(&set(&load("gate", ""), duration));
+        assert_eq!(
+            (summary.replicas_stayed_out, summary.replicas_left_at_end),
+            expected
+        );
+    }
 }

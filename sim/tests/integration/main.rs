@@ -22,7 +22,6 @@ mod protocol_properties;
 mod reassignment;
 mod share_lag;
 mod share_vectors;
-mod share_wire;
 mod timestamp_boundaries;
 mod timestamp_vectors;
 mod timestamps;

@@ -174,7 +174,7 @@ fn only_a_replica_with_records_is_deleted() {
     let lab = Lab::new();
     lab.write(
         "case.toml",
-        include_str!("../../cases/removed-replica-is-elected.toml"),
+        include_str!("../../../../scenarios/tests/cases/verdicts/removed-replica-is-elected.toml"),
     );
     let mut found = lines(&lab, "case.toml --kind log-deleted");
     found.retain(|it| it["reason"] == "reassignment");

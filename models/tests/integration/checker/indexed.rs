@@ -2,7 +2,7 @@
 
 use isrlab_checker::{Indexed, MAX_PROPERTIES};
 
-use crate::grid::Grid;
+use super::grid::Grid;
 
 impl Indexed for Grid {
     fn condition(&self, index: usize, &(x, _): &(u32, u32)) -> bool {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use isrlab_checker::{Limits, StopReason, Verdict, check};
 
-use crate::grid::Grid;
+use super::grid::Grid;
 
 fn max_states(states: u64) -> Limits {
     Limits {

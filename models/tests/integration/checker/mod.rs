@@ -1,6 +1,6 @@
 //! Tests of the checker on a toy model.
 
-mod grid;
+pub(crate) mod grid;
 mod indexed;
 mod limits;
 mod stateright_facts;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use isrlab_checker::{Limits, StopReason, Verdict, check};
 use stateright::{Checker, Model, Property};
 
-use crate::grid::Grid;
+use super::grid::Grid;
 
 /// A property by name.
 type Named = (&'static str, fn(&Walks, &(u32, u32)) -> bool);
@@ -33,17 +33,17 @@ impl Walks {
 
 impl Model for Walks {
     type State = (u32, u32);
-    type Action = crate::grid::Walk;
+    type Action = super::grid::Walk;
 
     fn init_states(&self) -> Vec<(u32, u32)> {
         self.grid.init_states()
     }
 
-    fn actions(&self, state: &(u32, u32), actions: &mut Vec<crate::grid::Walk>) {
+    fn actions(&self, state: &(u32, u32), actions: &mut Vec<super::grid::Walk>) {
         self.grid.actions(state, actions);
     }
 
-    fn next_state(&self, state: &(u32, u32), action: crate::grid::Walk) -> Option<(u32, u32)> {
+    fn next_state(&self, state: &(u32, u32), action: super::grid::Walk) -> Option<(u32, u32)> {
         let next = self.grid.next_state(state, action);
         // For liveness: the end of the way leads back to its start.
         if self.eventually && next.is_none() {

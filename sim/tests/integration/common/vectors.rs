@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 /// The folder of the project's own recordings of this name.
 pub(crate) fn project_folder(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/vectors")
+        .join("vectors")
         .join(name)
 }
 

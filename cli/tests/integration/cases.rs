@@ -1,0 +1,77 @@
+//! Finds and runs the scenarios in `scenarios/tests/cases`.
+
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use crate::common::{Got, Lab, files, root};
+
+pub(crate) const FOLDER: &str = "scenarios/tests/cases";
+
+/// Returns the path of `NAME.toml`, whatever its subject.
+pub(crate) fn case(name: &str) -> PathBuf {
+    let mut paths = files(&root().join(FOLDER)).into_iter();
+    paths
+        .find(|path| path.ends_with(format!("{name}.toml")))
+        .expect(name)
+}
+
+/// Returns a folder with the files of all subjects.
+pub(crate) fn lab() -> Lab {
+    let lab = Lab::new();
+    for path in files(&root().join(FOLDER)) {
+        let copy = lab.path(path.file_name().unwrap().to_str().unwrap());
+        assert!(!copy.exists(), "another case has the name of {path:?}");
+        std::fs::copy(path, copy).unwrap();
+    }
+    lab
+}
+
+/// Runs a command, and asserts that its mark, its exit code and its JUnit file agree.
+#[track_caller]
+pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
+    let got = lab.run_line(&format!("isrlab {command} --junit j.xml"));
+    assert_ne!(got.code, 2, "{}", got.shown());
+    let mark = got
+        .out
+        .split("\n\n")
+        .nth(1)
+        .and_then(|verdict| verdict.chars().next());
+    let junit = lab.read("j.xml");
+    let all = (
+        got.code,
+        mark.unwrap(),
+        junit.contains("<failure"),
+        junit.contains("<error"),
+    );
+    let agree = matches!(
+        all,
+        (0, '✓' | '!', false, false) | (1, '✗', true, _) | (3 | 4, '?', false, true)
+    );
+    assert!(agree, "{all:?}\n{}", got.shown());
+    Got {
+        out: Vec::from_iter(got.out.split_whitespace()).join(" "),
+        ..got
+    }
+}
+
+#[track_caller]
+pub(crate) fn run(command: &str) -> Got {
+    run_in(&lab(), &format!("{command} --no-files"))
+}
+
+/// Returns the statistics of each metric of a replay.
+pub(crate) fn metrics(arguments: &str) -> Value {
+    let got = lab().run_line(&format!(
+        "isrlab replay {arguments} --no-files --format json"
+    ));
+    got.json()["cells"][0]["metrics"].take()
+}
+
+/// Returns the maximum of a metric in the first cell.
+pub(crate) fn metric(command: &str, name: &str) -> f64 {
+    let line = format!("isrlab {command} --no-files --format json");
+    lab().run_line(&line).json()["cells"][0]["metrics"][name]["max"]
+        .as_f64()
+        .unwrap()
+}

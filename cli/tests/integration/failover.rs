@@ -1,0 +1,193 @@
+//! Leader changes: their outages, their losses and the recovery.
+
+use crate::cases::{lab, run, run_in};
+use crate::common::Lab;
+
+const LAST_REPLICA_LOSES_ITS_DISK: &str = r#"
+title = "x"
+duration = "120s"
+brokers = 2
+compare = "kafka-3.9"
+topic = [{ name = "a", replicas = [1, 2], min.insync.replicas = 2 }]
+producer = [{ name = "p", rate = "10/s" }]
+[[fault]]
+name = "follower"
+kind = "crash"
+broker = 2
+at = "10s"
+restart.after = "50s"
+[[fault]]
+name = "leader"
+kind = "disk-loss"
+broker = 1
+at = "30s"
+restart.after = "10s"
+"#;
+
+#[test]
+fn later_events_do_not_change_the_verdict_on_a_loss() {
+    let lab = Lab::new();
+    let run = |more: &str| {
+        lab.write("s.toml", format!("{LAST_REPLICA_LOSES_ITS_DISK}{more}"));
+        lab.run_line("isrlab replay s.toml --no-files")
+            .code(1)
+            .out_has("✗ The property committed-is-kept")
+    };
+    run("");
+    run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
+}
+
+#[test]
+fn a_delay_that_outlasts_its_fault_does_not_violate_recovery() {
+    let lab = Lab::new();
+    let (cluster, _) = LAST_REPLICA_LOSES_ITS_DISK.split_once("[[fault]]").unwrap();
+    let fault = "name = \"f\"\nkind = \"link-delay\"\nclient.broker = 2\nat = \"5s\"\nfor = \"1s\"\nextra = \"400s\"";
+    lab.write("s.toml", format!("{cluster}[[fault]]\n{fault}"));
+    lab.run_line("isrlab replay s.toml --no-files")
+        .code(0)
+        .out_has("recovers (the run ends");
+}
+
+#[test]
+fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
+    let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
+    let metrics = &Lab::new().run_line(line).code(0).json()["cells"][0]["metrics"];
+    assert_eq!(metrics["records_lost"]["max"], 5140.0);
+    // Its followers leave it at 38.6 s, and it learns of that at 90 s.
+    assert!(
+        (51e3..52e3).contains(&metrics["hw_stalled_ms_max"]["max"].as_f64().unwrap()),
+        "{metrics}"
+    );
+}
+
+#[test]
+fn copying_gigabytes_in_a_second_gets_a_warning() {
+    let lab = Lab::new();
+    let scenario = "title = \"x\"\nduration = \"80s\"\nbrokers = 3\ncompare = \"kafka-4.4\"\n\
+                    [[topic]]\nname = \"a\"\nreplicas = [1, 2, 3]\n\
+                    [[producer]]\nname = \"p\"\nrate = \"50/s\"\nrecord.bytes = 1000000\n\
+                    [[fault]]\nname = \"f\"\nkind = \"disk-loss\"\nbroker = 3\nat = \"60s\"\nrestart.after = \"10s\"\n";
+    lab.write("s.toml", scenario);
+    let warning = "Warning: a broker copied";
+    lab.run_line("isrlab replay s.toml --no-files --set link.follower.latency=10us")
+        .code(0)
+        .out_has(warning);
+    assert!(
+        !lab.run_line("isrlab replay s.toml --no-files --duration 50s")
+            .out
+            .contains(warning)
+    );
+}
+
+#[test]
+fn a_run_that_ends_just_after_a_cut_follows_its_records() {
+    let lab = lab();
+    let text = lab.read("no-expectation.toml");
+    let cluster = text.split("kind =").next().unwrap();
+    let rest = "at = '10s'\nfor = '30s'\n[[expect]]\nthat = 'x'\nholds = 'records_lost == 0'";
+    for (peers, code) in [("2, 3, 'controller'", 1), ("2, 3", 0), ("'controller'", 3)] {
+        lab.write(
+            "s.toml",
+            format!("{cluster}kind = 'partition'\nfrom = 1\nto = [{peers}]\n{rest}"),
+        );
+        let command = "replay s.toml --strict --no-files";
+        run_in(&lab, command).code(0);
+        run_in(
+            &lab,
+            &format!("{command} --set producer.app.acks=1 --duration 10500ms"),
+        )
+        .code(code);
+    }
+}
+
+#[test]
+fn a_killed_broker_fits_on_a_screen() {
+    let got = Lab::new().run_line("isrlab replay broker-killed").code(0);
+    assert!(got.out.lines().count() <= 30, "{}", got.out);
+}
+
+#[test]
+fn a_zone_without_power_closes_no_connection() {
+    let got = run("replay zone-power.toml").code(1);
+    got.out_has("waited for up to 30.")
+        .out_has("Not validated against real Kafka: power loss.");
+}
+
+#[test]
+fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
+    let lab = lab();
+    let text = r#"
+        title = "A slow follower under a new leader"
+        duration = "90s"
+        brokers = 3
+        compare = "kafka-4.4"
+        settings = { min.insync.replicas = 2, replica.lag.time.max.ms = "10s" }
+        topic = [{ name = "t", replicas = [1, 2, 3] }]
+        producer = [{ name = "app", rate = "20/s" }]
+        fault = [
+          { name = "crash", kind = "crash", broker = 1, at = "20s" },
+          { name = "slow", kind = "slow-disk", broker = 3, extra = "8s", at = "19s", for = "12s" },
+        ]
+        invariant = [{ name = "i", condition = "writable", within = "12s" }]
+    "#;
+    let delayed = text.replace(
+        r#""slow-disk", broker = 3"#,
+        "'link-delay', client.broker = 3, broker = 2",
+    );
+    // The election takes less than 12 s, but the first commit follows 8 s later.
+    for text in [text, &delayed] {
+        lab.write("s.toml", text);
+        run_in(&lab, "replay s.toml --strict")
+            .code(1)
+            .out_has("writable = false");
+        lab.write(
+            "s.toml",
+            text.replace(r#"within = "12s""#, "within = '20s'"),
+        );
+        run_in(&lab, "replay s.toml --strict").code(0);
+    }
+    lab.write("s.toml", text);
+    run_in(
+        &lab,
+        "sweep s.toml --seeds 1 --vary fault.slow.extra=100ms,8s --vary replica.lag.time.max.ms=10s,20s",
+    )
+    .code(1).out_has("2 of 4 cells pass");
+}
+
+#[test]
+fn lag_and_membership_are_right_around_an_unclean_election() {
+    let lab = Lab::new();
+    let scenario = r#"
+        title = "The follower misses 25 s of records, and is elected"
+        duration = "90s"
+        compare = "kafka-3.9"
+        brokers = 2
+        sample.every = "1s"
+        settings = { "unclean.leader.election.enable" = true, "replica.lag.time.max.ms" = "10s" }
+        topic = [{ name = "t", replicas = [1, 2] }]
+        producer = [{ name = "p", rate = "10/s", acks = "1" }]
+        fault = [
+            { name = "cut", kind = "partition", from = 1, to = [2], at = "10s", for = "30s" },
+            { name = "dies", kind = "crash", broker = 1, at = "35s", restart.after = "25s" },
+        ]
+    "#;
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --out o").code(0);
+    let rows = |file| -> Vec<std::collections::HashMap<String, String>> {
+        let reader = csv::Reader::from_path(lab.path(file)).unwrap();
+        reader.into_deserialize().map(Result::unwrap).collect()
+    };
+    let (summary, timeline) = (rows("o/summary.csv").remove(0), rows("o/timeline.csv"));
+    assert_eq!(
+        [&summary["isr_stayed_out"], &summary["records_lost"]],
+        ["0", "250"]
+    );
+    assert!(summary.contains_key("lag_messages_max"));
+    // Each second has a row for both replicas.
+    assert_eq!(timeline[2 * 36 + 1]["lag_ms"], "");
+    // The old leader lacks the 15 s of records since its crash.
+    assert_eq!(timeline[2 * 50]["lag_messages"], "150");
+    lab.run_line("isrlab trace s.toml --kind Metadata").code(0);
+    lab.run_line("isrlab sweep s.toml --no-files --vary unclean.leader.election.enable=true,false")
+        .out_has("pass with loss");
+}
