@@ -53,7 +53,7 @@ struct Options {
     /// Add long replays, a rule file, logs and model checks
     #[arg(long)]
     more: bool,
-    /// Add the README's first two commands, once in a fresh clone of each checkout
+    /// Add the README's first two commands and a release build, once in a fresh clone of each checkout
     #[arg(long)]
     builds: bool,
     /// Cargo passes this.
@@ -235,7 +235,11 @@ fn measure_builds(checkouts: &[PathBuf]) -> Result<()> {
         let (mut git, log) = (Command::new("git"), folder.path().join("log"));
         run(git.arg("clone").args([checkout, clone]), &[0], &log)?;
     }
-    for line in ["run -- replay kafka-4485", "test --workspace"] {
+    for line in [
+        "run -- replay kafka-4485",
+        "test --workspace",
+        "build --release",
+    ] {
         let costs: Result<_> = clones.iter().map(|clone| cargo(clone, line)).collect();
         print_row(&format!("`cargo {line}`"), &[costs?]);
     }
