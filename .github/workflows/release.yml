@@ -73,7 +73,7 @@ jobs:
       - uses: actions/setup-python@v5
         with: { python-version: "3.10" }
       - run: rustup toolchain install
-      - run: cargo package --locked --workspace
+      - run: cargo package --locked --workspace --exclude '*-tests'
       - run: pip install 'maturin>=1.9,<2' && maturin sdist --manifest-path cli/Cargo.toml --out wheels
       - run: pip install wheels/*.tar.gz && python .ci/installed.py "$(command -v isrlab)"
       - uses: actions/upload-artifact@v4

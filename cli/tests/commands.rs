@@ -1,0 +1,57 @@
+//! The four tickets, and each command once. The tests in `integration` cover the options and errors.
+
+#[allow(dead_code, reason = "the integration tests use the rest")]
+#[path = "integration/common.rs"]
+mod common;
+
+use common::{Lab, SMALL};
+
+/// KAFKA-4485, KAFKA-14112, KIP-1226 and KAFKA-3026.
+#[test]
+fn the_scenarios_of_the_tickets_meet_their_expectations() {
+    for name in ["kafka-4485", "mirror-lag", "share-lag", "timestamps"] {
+        let line = format!("isrlab replay {name} --strict --no-files");
+        Lab::new().run_line(&line).code(0);
+    }
+}
+
+#[test]
+fn each_command_runs() {
+    let lab = Lab::new();
+    let failing = "[[expect]]\nthat = 'idle'\nholds = 'records_appended == 0'";
+    lab.write("small.toml", SMALL);
+    lab.write("failing.toml", format!("{SMALL}{failing}"));
+    lab.write("module.wasm", "");
+    let log = include_str!("../../reports/tests/logs/cases/rejoin-by-metadata.log");
+    lab.write("server.log", log);
+    for (line, wanted) in [
+        ("init", "mine.toml"),
+        ("validate mine.toml", "valid scenario"),
+        ("list", "kafka-4485"),
+        ("show kafka-4485", "[[expect]]"),
+        ("schema", "$schema"),
+        ("completions bash", "replay"),
+        ("replay small.toml", "3 s of virtual time"),
+        (
+            "sweep small.toml --vary duration=1s,2s",
+            "pass in every cell",
+        ),
+        ("trace small.toml --to 100ms", "Fetch"),
+        ("fuzz small.toml --seeds 2", "2 runs"),
+        ("shrink failing.toml", "records_appended"),
+        ("check isr --followers 1", "pre-4485"),
+        ("logs server.log", "views-23"),
+        ("play --export site --module module.wasm", "site"),
+    ] {
+        let got = lab.run_line(&format!("isrlab {line}"));
+        got.code(0).out_has(wanted);
+    }
+    // With valid input, the first runs until it is stopped, and the second needs Java.
+    for (line, wanted) in [
+        ("explore isr --lag 0", "accepted are 1 to 50"),
+        ("reproduce small.toml --kafka nowhere", "expected a release"),
+    ] {
+        let got = lab.run_line(&format!("isrlab {line}"));
+        got.code(2).err_has(wanted);
+    }
+}
