@@ -7,7 +7,7 @@ use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
 use isrlab_reports::run_log::{PartitionHistory, RunDetails};
 use isrlab_runner::Plan;
-use isrlab_sim::event::{BrokerChangeKind, Change, Resource};
+use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource};
 use isrlab_sim::protocol::{Acks, IsrProfile};
 use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
 use serde::Serialize;
@@ -37,7 +37,7 @@ pub(crate) struct Playback {
     controller_outages: Vec<Span>,
     link_states: Vec<LinkState>,
     /// The time, the partition's index and the number of acknowledged records.
-    losses: Vec<(f64, usize, u64)>,
+    losses: Vec<(f64, PartitionIndex, u64)>,
     /// Large clusters only keep the logs of the partitions with the most changes.
     frames: Frames,
     events: Vec<Event>,

@@ -144,7 +144,7 @@ impl Namer<'_> {
             self.found.brokers.push(index as i32);
         }
         Some(match field {
-            "partition" | "partition_index" => {
+            "partition" | "partitions" | "forgotten" => {
                 self.found.partitions.push(index);
                 partitions.get(index)?.to_string().into()
             }

@@ -1,6 +1,7 @@
 //! The check whether a run was cut short.
 
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::summary::{CutShort, RunSummary};
 
@@ -50,7 +51,7 @@ fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Ch
 /// Whether a violation came first, in the same partition, with no new fault after it.
 fn follows_from(
     reason: &CutShort,
-    (partition, at): (usize, SimTime),
+    (partition, at): (PartitionIndex, SimTime),
     summary: &RunSummary,
 ) -> bool {
     // Without a partition in common, a fault that is still active is the likelier cause.
@@ -61,7 +62,7 @@ fn follows_from(
 }
 
 fn describe(reason: &CutShort, cell: &Cell) -> String {
-    let name = |partition: &usize| &cell.layout.partitions[*partition];
+    let name = |partition: &PartitionIndex| &cell.layout.partitions[*partition];
     let late = |at: &SimTime| {
         let seconds = at.as_millis() as f64 / 1e3;
         format!("at {seconds:.3} s, after the load had ended")

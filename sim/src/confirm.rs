@@ -108,7 +108,7 @@ mod tests {
     const SECOND: Cause = Cause::Defect(Defect::StaleMinIsr);
 
     /// Losses, each as its cause, partition and number of records.
-    type Run<'a> = &'a [(Cause, usize, u64)];
+    type Run<'a> = &'a [(Cause, u32, u64)];
 
     fn violations(run: Run<'_>) -> Vec<Violation> {
         Vec::from_iter(run.iter().map(|&(cause, partition, records)| Violation {
@@ -116,7 +116,7 @@ mod tests {
             cause,
             allowed_by: None,
             at: SimTime::ZERO,
-            partition,
+            partition: crate::event::PartitionIndex(partition),
             records,
         }))
     }

@@ -306,7 +306,7 @@ impl NodeEffects<'_> {
                 };
                 monitor
                     .stats
-                    .add_timestamps(timestamps.topic_of(partition.index()), None, &stats);
+                    .add_timestamps(timestamps.topic_of(partition), None, &stats);
             }
             (NodeEvent::Process(_, BrokerChangeKind::Started), _) => {
                 for (connection, reset) in self.machine().resets.take().unwrap_or_default() {
@@ -326,7 +326,7 @@ impl NodeEffects<'_> {
             }
             (NodeEvent::BecameLeader(replica), Some(timestamps)) => {
                 timestamps.elected(
-                    replica.partition().index(),
+                    replica.partition(),
                     replica.leader_epoch(),
                     replica.log().log_end_offset,
                 );

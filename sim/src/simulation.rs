@@ -2,7 +2,7 @@
 
 use crate::confirm::{confirm_causes, fixes};
 use crate::engine::SimTime;
-use crate::event::{NoObserver, Observer, Tee};
+use crate::event::{NoObserver, Observer, PartitionIndex, Tee};
 use crate::history::{CheckerConfig, HistoryChecker, Outages, Violation};
 use crate::spec::invariant::Invariant;
 use crate::spec::{ClusterSpec, SpecError};
@@ -159,7 +159,7 @@ impl Simulation {
         let (mut end, mut now) = cluster.run(options, &mut Tee::new(checker, observer), keep_going);
         cluster.report_throttled(now, &mut Tee::new(checker, observer));
         let mut under_load = cluster.snapshot(now);
-        for (partition, at) in cluster.last_at_capacity(&under_load).enumerate() {
+        for (partition, at) in PartitionIndex::enumerate(cluster.last_at_capacity(&under_load)) {
             checker.set_at_capacity(partition, at);
         }
         under_load.history = checker.end_load(now);

@@ -110,6 +110,7 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
 #[cfg(test)]
 mod tests {
     use isrlab_sim::engine::{SimDuration, SimTime};
+    use isrlab_sim::event::PartitionIndex;
     use isrlab_sim::history::{Outage, Timelines};
 
     use super::*;
@@ -137,7 +138,7 @@ mod tests {
             let mut findings = Findings::default();
             findings.outages.observed = Timelines::new(1);
             findings.outages.observed.add(
-                0,
+                PartitionIndex(0),
                 Outage {
                     from: SimTime::from_millis(stalled_at_ms),
                     until: SimTime::from_millis(20_000),

@@ -104,7 +104,7 @@ impl Observer for Schedule {
                 self.arrivals.push(Arrival {
                     at,
                     producer: stream.producer as usize,
-                    partition: stream.partition as usize,
+                    partition: stream.partition.index(),
                     records,
                 });
             }

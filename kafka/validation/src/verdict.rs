@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_runner::{Cell, Check, CheckKind, RunError, RunRecord, Status, simulate};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Cause, Change, Event, Observer};
+use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
 use isrlab_sim::history::{Recovery, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::spec::{ClusterSpec, TimerPhases};
@@ -31,7 +31,7 @@ enum Step {
 
 /// Each step with its partition, and its time in milliseconds since the start.
 #[derive(Default)]
-struct Steps(Vec<(usize, i64, Step)>);
+struct Steps(Vec<(PartitionIndex, i64, Step)>);
 
 impl Steps {
     fn of(run: &RealRun) -> Steps {
@@ -44,7 +44,13 @@ impl Steps {
         steps
     }
 
-    fn add(&mut self, partition: usize, at_ms: i64, [old, new]: [&[i32]; 2], elected: Option<i32>) {
+    fn add(
+        &mut self,
+        partition: PartitionIndex,
+        at_ms: i64,
+        [old, new]: [&[i32]; 2],
+        elected: Option<i32>,
+    ) {
         let left = old.iter().copied().filter(|id| !new.contains(id));
         let joined = new.iter().copied().filter(|id| !old.contains(id));
         let steps = left.map(Step::Left).chain(joined.map(Step::Joined));
@@ -327,9 +333,8 @@ fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
 }
 
 /// Returns each change after the warm-up, as its partition and the states before and after.
-fn changes(run: &RealRun) -> impl Iterator<Item = (usize, &[PartitionState; 2])> {
-    let partitions = run.metadata.iter().enumerate();
-    partitions
+fn changes(run: &RealRun) -> impl Iterator<Item = (PartitionIndex, &[PartitionState; 2])> {
+    PartitionIndex::enumerate(&run.metadata)
         .flat_map(|(index, it)| std::iter::repeat(index).zip(it.states.array_windows()))
         .filter(|(_, [_, new])| new.time_ms >= run.start_ms)
 }

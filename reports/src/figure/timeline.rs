@@ -35,7 +35,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             let outages = run.partitions[index].outages.iter();
             let outage_ns: u64 = outages.map(|it| it.until_ns - it.from_ns).sum();
             (
-                losses.any(|it| it.partition == index),
+                losses.any(|it| it.partition.index() == index),
                 (outage_ns / 1_000_000_000).checked_ilog2(),
             )
         })

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use isrlab_scenarios::file::Fault;
 use isrlab_sim::event::BrokerChangeKind::{self, *};
 use isrlab_sim::event::{
-    Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange, Removal,
-    Unavailability,
+    Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
+    PartitionIndex, Removal, Unavailability,
 };
 use isrlab_sim::protocol::{IsrProfile, ProduceError};
 use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
@@ -103,13 +103,13 @@ impl<'a> Causes<'a> {
             .is_some_and(|it| it.2)
     }
 
-    pub(crate) fn leader(&self, at: u64, partition: usize) -> Option<i32> {
+    pub(crate) fn leader(&self, at: u64, partition: PartitionIndex) -> Option<i32> {
         let leaders = &self.partitions[partition].leaders;
         up_to(leaders, at, |it| it.0).last()?.1
     }
 
     /// Returns the replaced leader that still acts at this time.
-    pub(crate) fn stale_leader(&self, at: u64, partition: usize) -> Option<StaleLeader> {
+    pub(crate) fn stale_leader(&self, at: u64, partition: PartitionIndex) -> Option<StaleLeader> {
         let mut periods = self.partitions[partition].stale_leaders.iter().copied();
         periods.find(|it| (it.from_ns..it.until_ns).contains(&at))
     }
@@ -191,7 +191,7 @@ impl<'a> Causes<'a> {
     }
 
     /// Explains each unresponsive broker that has a replica of the partition.
-    fn of_replicas(&self, at: u64, partition: usize) -> Vec<String> {
+    fn of_replicas(&self, at: u64, partition: PartitionIndex) -> Vec<String> {
         let brokers = self.run.log.layout.partitions[partition].brokers.iter();
         brokers
             .flat_map(|&broker| self.of_unresponsive(at, broker))
@@ -290,7 +290,7 @@ impl<'a> Causes<'a> {
     }
 
     /// Names the partition's current leader, and explains its election.
-    pub(crate) fn of_leader(&self, at: u64, partition: usize) -> Vec<String> {
+    pub(crate) fn of_leader(&self, at: u64, partition: PartitionIndex) -> Vec<String> {
         let Some(&(since, election, _)) = up_to(&self.elections[partition], at, |it| it.0).last()
         else {
             return self.of_replicas(at, partition);
@@ -308,7 +308,7 @@ impl<'a> Causes<'a> {
     pub(crate) fn of_removal(
         &self,
         at: u64,
-        partition: usize,
+        partition: PartitionIndex,
         broker: i32,
         reason: Removal,
     ) -> Vec<String> {
@@ -330,7 +330,7 @@ impl<'a> Causes<'a> {
     pub(crate) fn of_outage(
         &self,
         at: u64,
-        partition: usize,
+        partition: PartitionIndex,
         reason: Option<Unavailability>,
     ) -> Vec<String> {
         let Some(reason) = reason else {

@@ -14,6 +14,7 @@ use causes::Causes;
 pub use causes::{LoggedRun, blocks_only_acks_all, describe_outage};
 use isrlab_runner::Plan;
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::PartitionIndex;
 use itertools::Itertools;
 use step::Draft;
 pub use step::{Actor, Step, Tone, Weight};
@@ -32,7 +33,7 @@ const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 pub struct Focus {
     /// An index into the layout.
-    pub(crate) partition: usize,
+    pub(crate) partition: PartitionIndex,
     /// Later steps are left out, unless the first step of [`Weight::Key`] is among them.
     pub(crate) until: SimTime,
 }
@@ -83,7 +84,7 @@ pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
 /// Merges equal steps of different partitions, and names those. The first one gives the causes.
 fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft<'a>> {
     let all = &run.log.layout.partitions;
-    let mut groups: Vec<(Draft<'_>, BTreeSet<usize>)> = Vec::new();
+    let mut groups: Vec<(Draft<'_>, BTreeSet<PartitionIndex>)> = Vec::new();
     let mut latest = BTreeMap::<String, usize>::new();
     for draft in drafts {
         let is_close = |first: &Draft<'_>| {

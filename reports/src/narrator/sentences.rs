@@ -6,7 +6,7 @@ use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Batch, BrokerChange, BrokerChangeKind, Cause, Change, Evidence, IsrAuthor, IsrChangeKind,
-    Removal, Truncation,
+    PartitionIndex, Removal, Truncation,
 };
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
@@ -34,24 +34,24 @@ const PROPOSAL_DELAY: SimDuration = SimDuration::from_millis(100);
 struct Narrator<'a> {
     run: LoggedRun<'a>,
     causes: &'a Causes<'a>,
-    focus: Option<usize>,
+    focus: Option<PartitionIndex>,
     drafts: Vec<Draft<'a>>,
     /// The partition that new steps are about.
-    partition: Option<usize>,
+    partition: Option<PartitionIndex>,
     /// By partition and broker: the appends of [`Write::First`] that are not deleted yet.
-    appends: BTreeMap<(usize, i32), Vec<Append>>,
+    appends: BTreeMap<(PartitionIndex, i32), Vec<Append>>,
     /// By broker, from its first failure on.
     is_fenced: BTreeMap<i32, bool>,
     /// The partitions and brokers of the elections that the broker has not acted on yet.
-    elected: BTreeSet<(usize, i32)>,
+    elected: BTreeSet<(PartitionIndex, i32)>,
     /// The partition, offset and start of each difference between logs. Each new leader reports it again.
-    differences: BTreeSet<(usize, i64, SimTime)>,
+    differences: BTreeSet<(PartitionIndex, i64, SimTime)>,
     /// By partition, leader and follower: the time of the latest proposal that has not taken effect.
-    proposals: BTreeMap<(usize, i32, i32), SimTime>,
+    proposals: BTreeMap<(PartitionIndex, i32, i32), SimTime>,
 }
 
 /// Returns the steps of one partition, or of all. Only those at equal times are in order.
-pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<usize>) -> Vec<Draft<'a>> {
+pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) -> Vec<Draft<'a>> {
     let run = causes.run;
     let mut narrator = Narrator {
         run,
@@ -118,7 +118,7 @@ impl<'a> Narrator<'a> {
         &mut self.drafts[index]
     }
 
-    fn about(&mut self, partition: usize) -> &mut Self {
+    fn about(&mut self, partition: PartitionIndex) -> &mut Self {
         self.partition = Some(partition);
         self
     }
@@ -129,7 +129,12 @@ impl<'a> Narrator<'a> {
     }
 
     /// Returns `weight` if the partition violates the property, or else `Minor`.
-    fn weight_if(&self, partition: Option<usize>, property: Property, weight: Weight) -> Weight {
+    fn weight_if(
+        &self,
+        partition: Option<PartitionIndex>,
+        property: Property,
+        weight: Weight,
+    ) -> Weight {
         let mut violations = self.run.summary.history.violations.iter();
         if violations.any(|it| Some(it.partition) == partition && it.property == property) {
             weight
@@ -139,7 +144,13 @@ impl<'a> Narrator<'a> {
     }
 
     /// Adds a step if one of two brokers joins the other in the ISR while their logs still differ at `offset`.
-    fn missed_truncation(&mut self, since: SimTime, partition: usize, pair: [i32; 2], offset: i64) {
+    fn missed_truncation(
+        &mut self,
+        since: SimTime,
+        partition: PartitionIndex,
+        pair: [i32; 2],
+        offset: i64,
+    ) {
         let changes = &self.run.log.changes;
         let is_involved = |index, broker| index == partition && pair.contains(&broker);
         for (at, change) in &changes[changes.partition_point(|it| it.0 <= since)..] {
@@ -383,7 +394,7 @@ impl<'a> Narrator<'a> {
             _ => {
                 let mut it = describe(change, &self.run.log.layout, Some(self.run.spec));
                 it.fields.retain(|(name, _)| name != "partition");
-                self.partition = it.partitions.first().copied();
+                self.partition = it.partitions.first().map(|&it| PartitionIndex(it as u32));
                 self.add(
                     at,
                     Minor,
@@ -395,7 +406,12 @@ impl<'a> Narrator<'a> {
 
     fn fault(&mut self, at: SimTime, index: usize, broker: Option<i32>) {
         use FaultKind::*;
-        let partition = self.run.log.layout.partitions.get(self.focus.unwrap_or(0));
+        let partition = self
+            .run
+            .log
+            .layout
+            .partitions
+            .get(self.focus.unwrap_or_default().index());
         let Some((fault, partition)) = self.run.faults.get(index).zip(partition) else {
             return;
         };
@@ -625,7 +641,7 @@ impl<'a> Narrator<'a> {
     /// Adds the stale leaders, and the periods in which producers cannot write.
     fn outages(&mut self) {
         let (causes, at) = (self.causes, SimTime::from_nanos);
-        for (partition, history) in causes.partitions.iter().enumerate() {
+        for (partition, history) in PartitionIndex::enumerate(&causes.partitions) {
             self.about(partition);
             for &StaleLeader {
                 from_ns, broker, ..

@@ -1,6 +1,7 @@
 //! One step of an explanation.
 
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::PartitionIndex;
 use itertools::Itertools;
 use serde::Serialize;
 
@@ -63,7 +64,7 @@ pub enum Tone {
 /// A step that may still be merged or dropped. Finding causes takes time, so that comes last.
 pub(super) struct Draft<'a> {
     pub step: Step,
-    pub partition: Option<usize>,
+    pub partition: Option<PartitionIndex>,
     /// The part of the text that differs between partitions.
     pub values: String,
     causes: Box<dyn FnOnce() -> Vec<String> + 'a>,

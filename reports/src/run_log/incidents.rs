@@ -13,7 +13,7 @@ use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Resumed, ShuttingDown, Stopped, Unfenced,
 };
 use isrlab_sim::event::{
-    BrokerChange, BrokerChangeKind, Change, IsrCause, IsrChangeKind, Resource,
+    BrokerChange, BrokerChangeKind, Change, IsrCause, IsrChangeKind, PartitionIndex, Resource,
 };
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
@@ -238,7 +238,9 @@ impl RunLog {
         let mut episodes = Vec::new();
         let oversized = oversized_topics(spec, summary);
         let removals = self.removals_by_leaders();
-        for (index, mut own, history, name) in izip!(0.., by_partition, partitions, names) {
+        for (index, mut own, history, name) in
+            izip!((0..).map(PartitionIndex), by_partition, partitions, names)
+        {
             let last_harm = own
                 .iter_mut()
                 .map(|it| &mut it.impact)
@@ -339,7 +341,7 @@ fn name_slow_followers(
 /// Names the latest fault of a mirror that writes to `partition`, if it overlaps `impact` or precedes its duplicates.
 fn mirror_fault(
     impact: &Impact,
-    partition: usize,
+    partition: PartitionIndex,
     spec: &ClusterSpec,
     periods: &[Vec<(u64, u64)>],
 ) -> Option<String> {
@@ -350,7 +352,7 @@ fn mirror_fault(
         (is_near
             && copies
                 .iter()
-                .any(|it| spec.partition_index(it.1).index() == partition))
+                .any(|it| spec.partition_index(it.1) == partition))
         .then_some((from, &fault.name))
     });
     starts.max().map(|(_, name)| format!("after fault {name}"))
@@ -478,7 +480,7 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
 /// partitions with the same leader. `is_oversized` is whether the topic is in [`oversized_topics`].
 fn explain<'a>(
     episode: &mut Episode,
-    partition: usize,
+    partition: PartitionIndex,
     replicas: &[i32],
     is_oversized: bool,
     summary: &RunSummary,

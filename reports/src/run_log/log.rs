@@ -7,7 +7,8 @@ use std::sync::Arc;
 use isrlab_runner::layout::Layout;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
-    Change, Event, Interest, Observer, RecordEvent, ReplicaSample, Sample, SentMessage,
+    Change, Event, Interest, Observer, PartitionIndex, RecordEvent, ReplicaSample, Sample,
+    SentMessage,
 };
 use isrlab_sim::protocol::{Offset, TimeMs};
 use isrlab_sim::spec::Node;
@@ -43,17 +44,17 @@ pub struct RunLog {
     /// By broker id: the milliseconds since the controller last heard from it.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
     /// Each with its partition. Empty without [`RunLog::with_writes`].
-    pub(crate) writes: Vec<(SimTime, usize, Write)>,
+    pub(crate) writes: Vec<(SimTime, PartitionIndex, Write)>,
     write_filter: Option<WriteFilter>,
     /// Only those that a [`Window`] selects.
     pub messages: Vec<Message>,
     /// The samples that found another membership than the one before: time, partition, slot, and the new one.
-    pub(super) memberships: Vec<(SimTime, usize, usize, Option<bool>)>,
+    pub(super) memberships: Vec<(SimTime, PartitionIndex, usize, Option<bool>)>,
     /// The latest membership, by partition and slot.
     members: Vec<Vec<Option<bool>>>,
     window: Option<Window>,
     /// Indexes into `bursts`, by partition and error.
-    latest_bursts: BTreeMap<(usize, Option<&'static str>), usize>,
+    latest_bursts: BTreeMap<(PartitionIndex, Option<&'static str>), usize>,
     /// Indexes into `messages`, by message id.
     in_flight: BTreeMap<u32, usize>,
 }
@@ -100,7 +101,7 @@ pub struct PartitionSample {
 /// Produce errors of one kind and partition, at most a second apart.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Burst {
-    pub partition: usize,
+    pub partition: PartitionIndex,
     /// Kafka's name for the error of a failed attempt; `None` for batches that failed permanently.
     pub error: Option<&'static str>,
     pub from: SimTime,
@@ -175,7 +176,7 @@ impl RunLog {
             } => (batch, Some(error.name()), age_ns),
             _ => return,
         };
-        let partition = batch.stream.partition as usize;
+        let partition = batch.stream.partition;
         let latest = self
             .latest_bursts
             .get(&(partition, error))
@@ -267,7 +268,7 @@ impl Observer for RunLog {
             && let Some((partition, write)) = filter.select(at, event)
         {
             if self.writes.len() < self.events_max() {
-                self.writes.push((at, partition as usize, write));
+                self.writes.push((at, partition, write));
             } else {
                 self.cut_at.get_or_insert(at);
             }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::event::{BatchOutcome, FULL, LagSample, Resource, TimestampCheck, Utilisation};
+use isrlab_sim::event::{
+    BatchOutcome, FULL, LagSample, PartitionIndex, Resource, TimestampCheck, Utilisation,
+};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
@@ -22,7 +24,7 @@ pub struct Series {
     /// The first 16 mirrors and share groups.
     pub(crate) lags: Vec<LagSeries>,
     /// The first 6 partitions with checked timestamps, by index.
-    pub(crate) timestamps: BTreeMap<usize, TimestampSeries>,
+    pub(crate) timestamps: BTreeMap<PartitionIndex, TimestampSeries>,
     /// In the order in which each sampling time reports the resources.
     resources: Vec<UtilisationSeries>,
     /// The time of the latest sample of a resource.
@@ -39,7 +41,7 @@ pub struct Series {
 pub(crate) struct LagSeries {
     pub actor: String,
     /// By partition index: times and true lags.
-    pub partitions: BTreeMap<usize, Downsampler<(u64, i64), 1>>,
+    pub partitions: BTreeMap<PartitionIndex, Downsampler<(u64, i64), 1>>,
     /// The totals, by the name of the rule. Downsampling keeps the largest backlog, overestimate and underestimate.
     pub rules: BTreeMap<&'static str, Downsampler<LagPoint, 3>>,
 }

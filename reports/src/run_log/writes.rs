@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Batch, Cause, Change, Event, Evidence, RecordEvent, Replica, Span};
+use isrlab_sim::event::{
+    Batch, Cause, Change, Event, Evidence, PartitionIndex, RecordEvent, Replica, Span,
+};
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Offset, ProduceError};
 
@@ -60,8 +62,8 @@ impl WriteFilter {
         WriteFilter(vec![PartitionState::default(); partitions])
     }
 
-    fn state(&mut self, partition: u32) -> Option<&mut PartitionState> {
-        self.0.get_mut(partition as usize)
+    fn state(&mut self, partition: PartitionIndex) -> Option<&mut PartitionState> {
+        self.0.get_mut(partition.index())
     }
 
     fn append(
@@ -70,7 +72,7 @@ impl WriteFilter {
         replica: Replica,
         span: Span,
         batch: Option<Batch>,
-    ) -> Option<(u32, Write)> {
+    ) -> Option<(PartitionIndex, Write)> {
         let Replica { partition, broker } = replica;
         let state = self.state(partition)?;
         let append = Append { at, broker, span };
@@ -87,7 +89,11 @@ impl WriteFilter {
     }
 
     /// Takes every event of a run. Returns the notable ones, with their partition.
-    pub(crate) fn select(&mut self, at: SimTime, event: &Event<'_>) -> Option<(u32, Write)> {
+    pub(crate) fn select(
+        &mut self,
+        at: SimTime,
+        event: &Event<'_>,
+    ) -> Option<(PartitionIndex, Write)> {
         match *event {
             Event::Record(RecordEvent::Appended {
                 replica,
@@ -164,9 +170,9 @@ impl WriteFilter {
                     batch: Batch { stream, .. },
                 }),
             ) => return Some((stream.partition, Write::Evidence(evidence))),
-            Event::Change(Change::Election(it)) => self.0.get_mut(it.partition)?.last_spans.clear(),
+            Event::Change(Change::Election(it)) => self.state(it.partition)?.last_spans.clear(),
             Event::Change(Change::Isr(ref it)) => {
-                let state = self.0.get_mut(it.partition)?;
+                let state = self.state(it.partition)?;
                 state.assumed.clear();
                 state.stalled_by = None;
             }

@@ -10,7 +10,7 @@ use isrlab_runner::layout::Layout;
 use isrlab_runner::{Check, Finding, RunError, Violation, simulate};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{Cause, Change};
+use isrlab_sim::event::{Cause, Change, PartitionIndex};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
@@ -147,11 +147,10 @@ fn most_changed_partition(run: LoggedRun<'_>) -> Option<String> {
 }
 
 /// Returns the index of the partition with this name, or else 0.
-fn index_of(run: LoggedRun<'_>, partition: &str) -> usize {
-    let mut names = run.log.layout.partitions.iter();
-    names
-        .position(|name| name.to_string() == partition)
-        .unwrap_or(0)
+fn index_of(run: LoggedRun<'_>, partition: &str) -> PartitionIndex {
+    PartitionIndex::enumerate(&run.log.layout.partitions)
+        .find(|(_, name)| name.to_string() == partition)
+        .map_or(PartitionIndex(0), |(index, _)| index)
 }
 
 /// Returns the steps of a partition that lead to a failed check.
@@ -182,7 +181,7 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
 }
 
 /// Returns the leader's view of each follower that its ISR check removes at `at`. No fault explains such a removal.
-fn removal_reasons(run: LoggedRun<'_>, partition: usize, at: SimTime) -> Vec<Step> {
+fn removal_reasons(run: LoggedRun<'_>, partition: PartitionIndex, at: SimTime) -> Vec<Step> {
     let mut steps = Vec::new();
     let window = at..at + SENTENCE_WINDOW;
     for (_, change) in run.log.changes.iter().filter(|it| window.contains(&it.0)) {
@@ -220,10 +219,10 @@ pub(crate) fn short_story(steps: &[Step]) -> impl Iterator<Item = String> {
 }
 
 /// Describes the partition at the start of the run.
-fn opening(run: LoggedRun<'_>, partition: usize) -> Option<String> {
-    let name = run.log.layout.partitions.get(partition)?;
+fn opening(run: LoggedRun<'_>, partition: PartitionIndex) -> Option<String> {
+    let name = run.log.layout.partitions.get(partition.index())?;
     let mut partitions = run.spec.topics.iter().flat_map(|topic| &topic.partitions);
-    Some(match &partitions.nth(partition)?.replicas[..] {
+    Some(match &partitions.nth(partition.index())?.replicas[..] {
         [only] => format!("Partition {name} has one replica, on broker {only}."),
         all => format!(
             "Partition {name} has replicas on brokers {}. Broker {} leads.",
@@ -234,7 +233,11 @@ fn opening(run: LoggedRun<'_>, partition: usize) -> Option<String> {
 }
 
 /// Returns a sentence about the partitions that can add to the result, but are not in the story; may be empty.
-fn other_partitions(run: LoggedRun<'_>, shown: usize, violation: Option<&Violation>) -> String {
+fn other_partitions(
+    run: LoggedRun<'_>,
+    shown: PartitionIndex,
+    violation: Option<&Violation>,
+) -> String {
     let names = &run.log.layout.partitions;
     let total = violation.map_or(names.len() as u64, |it| it.partitions);
     if total <= 1 {
@@ -246,7 +249,7 @@ fn other_partitions(run: LoggedRun<'_>, shown: usize, violation: Option<&Violati
         return format!("{start}, but the result includes {others}.");
     }
     let mut histories = run.log.partitions(run.summary);
-    histories.remove(shown);
+    histories.remove(shown.index());
     let shrinks: u64 = histories.iter().map(|it| it.shrinks).sum();
     format!(
         "{start}. They leave out {others} with {}.",

@@ -2,7 +2,7 @@
 
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{BatchOutcome, Event, LagParts, TimestampCheck};
+use isrlab_sim::event::{BatchOutcome, Event, LagParts, PartitionIndex, TimestampCheck};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use isrlab_sim::spec::ClusterSpec;
@@ -256,7 +256,7 @@ pub(crate) fn write_event(
     event: &Event<'_>,
 ) -> Result<(), RunError> {
     let time_ms = Millis::from(at);
-    let place = |index: usize| {
+    let place = |index: PartitionIndex| {
         let name = &cell.layout.partitions[index];
         Place {
             topic: &name.topic,
@@ -272,7 +272,7 @@ pub(crate) fn write_event(
                 }
                 let place = fields["partition"]
                     .as_u64()
-                    .map(|index| place(index as usize));
+                    .map(|index| place(PartitionIndex(index as u32)));
                 write_change(rows, Some(time_ms), place, name, fields)?;
             }
             Ok(())

@@ -16,7 +16,7 @@ use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Cause, Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    NoObserver, Observer, ReplicaSample, Sample, Tee,
+    NoObserver, Observer, PartitionIndex, ReplicaSample, Sample, Tee,
 };
 use isrlab_sim::history::{Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
@@ -205,7 +205,7 @@ pub(crate) fn change(kind: IsrChangeKind) -> Event<'static> {
     let (all, without) = (|| vec![1, 2, 3], || vec![1, 3]);
     let is_shrink = kind == IsrChangeKind::Shrink;
     Event::Change(Change::Isr(IsrChange {
-        partition: 0,
+        partition: PartitionIndex(0),
         kind,
         replicas: vec![IsrChangeReplica {
             broker: 2,
@@ -244,7 +244,7 @@ pub(crate) fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
     observer.event(
         at,
         &Event::Sample(Sample {
-            partition: 0,
+            partition: PartitionIndex(0),
             leader: 1,
             is_led: true,
             leo: 2_000,
@@ -279,7 +279,7 @@ pub(crate) fn violating(property: Property) -> RunSummary {
         cause: Cause::Unknown,
         allowed_by: None,
         at,
-        partition: 0,
+        partition: PartitionIndex(0),
         records: 0,
     });
     summary

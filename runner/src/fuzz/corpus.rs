@@ -64,7 +64,7 @@ impl Observer for Coverage {
                         state: state.0,
                         faults: self.faults,
                         at_ns: at.as_nanos(),
-                        partition,
+                        partition: partition.index(),
                         slot,
                     });
                 }

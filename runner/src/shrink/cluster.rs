@@ -59,6 +59,7 @@ pub(crate) fn isolate_partition(search: &mut Search<'_>) {
     let violations = summary.history.violations.iter();
     let indexes = (invariants.map(|it| it.partition)).chain(violations.map(|it| it.partition));
     indexes
+        .map(|it| it.index())
         .chain(0..names.len())
         .take(CHOICES_MAX)
         .any(|index| {

@@ -29,6 +29,7 @@ use std::collections::{BTreeSet, HashSet};
 
 pub(crate) use expect::Origin;
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::OUTAGE_THRESHOLD;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -382,12 +383,9 @@ impl Blueprint {
     }
 
     /// Returns the cluster-wide index of a partition.
-    fn global_partition(&self, (topic, partition): PartitionRef) -> usize {
-        self.topics[..topic]
-            .iter()
-            .map(|topic| topic.partitions.len())
-            .sum::<usize>()
-            + partition
+    fn global_partition(&self, (topic, partition): PartitionRef) -> PartitionIndex {
+        let earlier = self.topics[..topic].iter().map(|it| it.partitions.len());
+        PartitionIndex((earlier.sum::<usize>() + partition) as u32)
     }
 
     /// Returns the brokers that have a replica of a partition at some time of the run.

@@ -1,7 +1,7 @@
 //! Compares the changes of a partition with the `events` of an expectation.
 
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{Change, IsrChangeKind};
+use isrlab_sim::event::{Change, IsrChangeKind, PartitionIndex};
 use isrlab_sim::summary::metric::Premise;
 use itertools::Itertools;
 
@@ -16,7 +16,7 @@ const EXTRA_EVENTS: usize = 8;
 #[derive(Clone, Debug)]
 pub(crate) struct EventCheck {
     /// The cluster-wide index.
-    pub partition: usize,
+    pub partition: PartitionIndex,
     pub within: SimDuration,
     pub series: Vec<Series>,
 }

@@ -8,7 +8,7 @@ mod sample;
 
 pub(crate) use events::{EventCheck, Series};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::Cause;
+use isrlab_sim::event::{Cause, PartitionIndex};
 use isrlab_sim::history::Violation;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
@@ -56,7 +56,7 @@ pub(crate) enum Check {
         /// A property, or [`NOTHING`].
         name: &'static str,
         /// The cluster-wide index.
-        partition: usize,
+        partition: PartitionIndex,
         at: SimTime,
     },
 }
@@ -374,7 +374,7 @@ impl Expectation {
                     |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
                 let names = match summary
                     .properties
-                    .get(partition)
+                    .get(partition.index())
                     .map(|it| it.violated_at(at))
                 {
                     None => return failure("no sample", &describe(&[name])),

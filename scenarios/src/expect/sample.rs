@@ -3,7 +3,7 @@
 use std::fmt;
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, LagParts, LagSample, Sample};
+use isrlab_sim::event::{Event, LagParts, LagSample, PartitionIndex, Sample};
 use isrlab_sim::interval::Interval;
 use isrlab_sim::protocol::expression::{Quantity, Unit};
 use itertools::Itertools;
@@ -56,7 +56,7 @@ impl fmt::Display for Sampled {
 pub(crate) enum Subject {
     Partition {
         /// The cluster-wide index.
-        index: usize,
+        index: PartitionIndex,
         /// The brokers that have a replica at some time.
         brokers: Vec<i32>,
     },
@@ -65,12 +65,12 @@ pub(crate) enum Subject {
         /// The rule that computes the lag.
         rule: &'static str,
         /// A cluster-wide index; `None` for the total.
-        partition: Option<usize>,
+        partition: Option<PartitionIndex>,
     },
     ShareGroup {
         name: String,
         /// A cluster-wide index; `None` for the total.
-        partition: Option<usize>,
+        partition: Option<PartitionIndex>,
     },
 }
 

@@ -24,7 +24,7 @@ impl Observer for Sent {
             RecordEvent::Sent { stream, records } | RecordEvent::Blocked { stream, records },
         ) = event
         {
-            self.0.push((at, stream.partition, records));
+            self.0.push((at, stream.partition.0, records));
         }
     }
 }

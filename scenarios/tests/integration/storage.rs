@@ -46,7 +46,7 @@ impl Observer for Run {
                         partition, span, ..
                     } => {
                         self.first_read.get_or_insert(at);
-                        self.reads.push((partition, span));
+                        self.reads.push((partition.0, span));
                     }
                     _ => {}
                 }

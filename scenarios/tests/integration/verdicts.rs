@@ -6,6 +6,7 @@ use isrlab_scenarios::{ExpectationObserver, Scenario, Status, Verdict};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
+    PartitionIndex,
 };
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::{MetricId, RunSummary};
@@ -26,7 +27,7 @@ fn scenario(expect: &str) -> Scenario {
 type Timed = (SimTime, Event<'static>);
 
 /// A change of the ISR of a partition, numbered through all topics.
-fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -> Timed {
+fn change(kind: IsrChangeKind, millis: u64, partition: u32, brokers: &[i32]) -> Timed {
     let replica = |&broker: &i32| IsrChangeReplica {
         broker,
         cause: IsrCause::LagTime,
@@ -34,7 +35,7 @@ fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -
         since_caught_up_ms: None,
     };
     let change = IsrChange {
-        partition,
+        partition: PartitionIndex(partition),
         kind,
         replicas: brokers.iter().map(replica).collect(),
         old_isr: vec![1, 2, 3].into(),
@@ -463,7 +464,7 @@ fn a_partition_that_is_never_writable_is_never_healthy() {
         "min.insync.replicas=4 compare=kafka-3.3",
     ));
     assert!(summary.history.outages.observed.longest().as_secs() >= 120);
-    assert_eq!(summary.history.open_outages, [0, 1, 2]);
+    assert_eq!(summary.history.open_outages, [0, 1, 2].map(PartitionIndex));
     assert_eq!(summary.history.recovery_time, None);
     assert_eq!(summary.history.violations, []);
 }

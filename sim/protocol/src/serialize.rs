@@ -1,11 +1,11 @@
 //! Serialises the types in messages and events that cannot derive it.
 //!
-//! An index is tagged with its type, such as `{"broker_index": 1}`, so that a report can replace it with a name.
+//! A broker's index is tagged, as in `{"broker_index": 1}`, so that a report can replace it with the id.
 
 use serde::{Serialize, Serializer};
 
+use crate::controller::BrokerId;
 use crate::controller::kraft::ControllerError;
-use crate::controller::{BrokerId, PartitionIndex};
 use crate::node::{IsrAuthor, Removal};
 use crate::profile::Defect;
 use crate::property::Property;
@@ -14,7 +14,6 @@ use crate::property::Property;
 #[serde(rename_all = "snake_case")]
 enum Tagged {
     BrokerIndex(u16),
-    PartitionIndex(u32),
 }
 
 macro_rules! serialize_as {
@@ -30,7 +29,6 @@ macro_rules! serialize_as {
 
 serialize_as! {
     BrokerId: |id| Tagged::BrokerIndex(id.0);
-    PartitionIndex: |index| Tagged::PartitionIndex(index.0);
     ControllerError: |error| error.to_string();
     IsrAuthor: |author| match author {
         IsrAuthor::Leader => "leader",

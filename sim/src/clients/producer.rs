@@ -314,7 +314,7 @@ impl ClientEffects<'_, '_> {
     fn stream(&self, partition: u32) -> Stream {
         Stream {
             producer: self.sockets.producer,
-            partition,
+            partition: PartitionIndex(partition),
         }
     }
 
@@ -338,7 +338,7 @@ impl ClientEffects<'_, '_> {
     }
 
     fn end_wait(&mut self, partition: u32, end: WaitEnd) {
-        self.count(ProducerCount::WaitEnded(partition, end));
+        self.count(ProducerCount::WaitEnded(PartitionIndex(partition), end));
     }
 
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.

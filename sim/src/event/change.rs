@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::Allowance;
+use super::{Allowance, PartitionIndex};
 use crate::engine::SimTime;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
@@ -21,8 +21,8 @@ pub enum Change {
     Isr(IsrChange),
     /// The leader `broker` asks the controller or ZooKeeper to add or remove these followers.
     IsrProposed {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose ISR would change.
+        partition: PartitionIndex,
         /// The leader's `broker.id`.
         broker: i32,
         /// The ids of the brokers that would join or leave.
@@ -31,8 +31,8 @@ pub enum Change {
     },
     /// The leader `broker` learns that its proposal was refused.
     IsrRefused {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose ISR stays as it is.
+        partition: PartitionIndex,
         /// The leader's `broker.id`.
         broker: i32,
         /// The reason for the refusal.
@@ -41,8 +41,8 @@ pub enum Change {
     },
     /// The controller changed the eligible leader replicas (KIP-966).
     Elr {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose ELR changed.
+        partition: PartitionIndex,
         /// The broker ids before the change.
         #[schemars(with = "Vec<i32>")]
         old_elr: BrokerIds,
@@ -52,8 +52,8 @@ pub enum Change {
     },
     /// The lowest `min.insync.replicas` that the controller or any leader uses has changed.
     MinIsr {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// Where the value applies.
+        partition: PartitionIndex,
         /// The new lowest value.
         value: u32,
     },
@@ -63,8 +63,8 @@ pub enum Change {
     Role(LocalRoleChange),
     /// A reassignment has ended with other replicas than it began with.
     Reassigned {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition that moved.
+        partition: PartitionIndex,
         /// The ids of the brokers that gained a replica.
         #[schemars(with = "Vec<i32>")]
         added: BrokerIds,
@@ -76,8 +76,8 @@ pub enum Change {
     Truncation(Truncation),
     /// A log was emptied without a truncation.
     LogDeleted {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose log was emptied.
+        partition: PartitionIndex,
         /// The `broker.id`.
         broker: i32,
         /// What removed the records.
@@ -87,8 +87,8 @@ pub enum Change {
     /// `offset` is the first at which `broker` and the latest leader have different records. Logs
     /// are compared when a role or an ISR changes, and at the end of the run.
     LogsDiffer {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose logs were compared.
+        partition: PartitionIndex,
         /// The `broker.id`.
         broker: i32,
         /// The id of the broker that began to lead in the highest epoch.
@@ -122,8 +122,8 @@ pub enum Change {
 /// The controller changed the leader of a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LeaderChange {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// The partition whose leader changed.
+    pub partition: PartitionIndex,
     /// The former leader; `None` if the partition had none.
     #[serde(rename = "old_leader")]
     pub from: Option<i32>,
@@ -152,8 +152,8 @@ pub struct LeaderChange {
 /// time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LocalRoleChange {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// Where the role applies.
+    pub partition: PartitionIndex,
     /// The `broker.id`.
     pub broker: i32,
     /// True if it starts, false if it stops.
@@ -181,8 +181,8 @@ pub struct BrokerChange {
 /// A period in which the brokers' state kept a partition from committing, for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Unavailable {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// The blocked partition.
+    pub partition: PartitionIndex,
     /// The start of the period.
     #[serde(rename = "from_ns")]
     #[schemars(with = "u64")]
@@ -231,8 +231,8 @@ pub enum Unavailability {
 /// A log lost its last records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Truncation {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// The partition whose log was cut.
+    pub partition: PartitionIndex,
     /// The `broker.id`.
     pub broker: i32,
     /// The log end offset before.
@@ -290,8 +290,8 @@ pub struct IsrChangeReplica {
 /// An ISR shrank or expanded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IsrChange {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// The partition whose ISR changed.
+    pub partition: PartitionIndex,
     /// The broker that became the leader last.
     #[serde(skip)]
     pub leader: i32,

@@ -26,6 +26,7 @@ use serde::Serialize;
 
 use crate::engine::SimTime;
 use crate::properties::lag::LagReport;
+pub use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::Body;
 pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
 use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
@@ -94,7 +95,7 @@ impl Interest {
 
 /// Everything that a run reports. It is serialised as `{"kind": {fields}}`, with times in nanoseconds.
 ///
-/// Brokers are identified by `broker.id`. Partitions are numbered across all topics. Producers,
+/// Brokers are identified by `broker.id`. Producers,
 /// consumers and faults are identified by their index in the specification.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -126,8 +127,8 @@ pub enum Event<'a> {
     Timestamps(TimestampCheck<'a>),
     /// The periodic ISR check of the leader `broker` evaluated a follower in the ISR.
     IsrCheck {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose ISR was checked.
+        partition: PartitionIndex,
         /// The leader's `broker.id`.
         broker: i32,
         /// The follower's `broker.id`.
@@ -156,8 +157,8 @@ pub enum Event<'a> {
         kind: &'static str,
         /// Its name in the scenario and in reports.
         actor: &'a str,
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition that the group reads.
+        partition: PartitionIndex,
         /// The member that fetches or acknowledges, counted from 1.
         #[serde(skip_serializing_if = "Option::is_none")]
         member: Option<u32>,
@@ -168,8 +169,8 @@ pub enum Event<'a> {
     /// The state of each replica, by slot, after a step that may have changed a role, an ISR or a
     /// broker, or that truncated a log.
     States {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition whose replicas are described.
+        partition: PartitionIndex,
         /// One for each broker that has a replica at some time of the run.
         replicas: &'a [AbstractState],
     },
@@ -298,7 +299,7 @@ pub struct SentMessage<'a> {
 pub struct LagSample<'a> {
     /// The partition that the mirror or share group reads; `None` for the sum of several.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<usize>,
+    pub partition: Option<PartitionIndex>,
     /// It is the sum, or about the only partition.
     #[serde(skip)]
     pub is_total: bool,
@@ -496,8 +497,8 @@ pub enum StepKind {
     /// The leader `broker` read a partition for a fetch. `leo` and `hw` are its own, before the fetch.
     #[serde(rename = "fetch-read")]
     Fetched {
-        /// The index of the partition, counted across all topics.
-        partition: usize,
+        /// The partition that was read.
+        partition: PartitionIndex,
         /// The leader's `broker.id`.
         broker: i32,
         /// The follower's `broker.id`.
@@ -540,8 +541,8 @@ pub struct Step<'a> {
 /// One partition at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Sample<'a> {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// The sampled partition.
+    pub partition: PartitionIndex,
     /// The leader's `broker.id`; −1 if the partition has no leader.
     pub leader: i32,
     /// Whether that broker acts as the leader. If not, the offsets are those of the last one that did.
@@ -589,8 +590,8 @@ pub struct ReplicaSample {
 /// A batch whose timestamps were checked.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct TimestampCheck<'a> {
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// The destination of the batch.
+    pub partition: PartitionIndex,
     /// The policy of its topic.
     #[serde(skip)]
     pub policy: &'a TimestampPolicy,

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{Cause, Evaluation, Span};
+use super::{Cause, Evaluation, PartitionIndex, Span};
 use crate::properties::Property;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
@@ -82,8 +82,8 @@ pub enum RecordEvent {
     Read {
         /// The index of the consumer in the specification.
         consumer: u32,
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The source of the records.
+        partition: PartitionIndex,
         /// The term and the offsets of the records.
         span: Span,
     },
@@ -107,15 +107,15 @@ pub enum RecordEvent {
 
     /// The partition had these records at time 0. They count as acknowledged with acks=all.
     Stored {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// Where the records are.
+        partition: PartitionIndex,
         /// The term and the offsets of the records.
         span: Span,
     },
     /// A leader deleted records because of its retention settings. They cannot be lost any more.
     Expired {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// Where the records were.
+        partition: PartitionIndex,
         /// The term and the offsets of the records.
         span: Span,
     },
@@ -194,15 +194,15 @@ pub enum Evidence {
     /// A leader served a fetch from outside the ISR. If `is_behind`, the fetch offset is too low to
     /// join.
     FetchedOutsideIsr {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The fetched partition.
+        partition: PartitionIndex,
         /// The offset is below the high watermark or the start of the leader's epoch.
         is_behind: bool,
     },
     /// At the end of the run, a follower's throttle keeps it from fetching.
     Throttled {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The partition that is not fetched.
+        partition: PartitionIndex,
     },
     /// The run ends. `last` is the last span of the replica's log; `None` if the log is empty.
     FinalLog {
@@ -214,21 +214,21 @@ pub enum Evidence {
     /// A reassignment completed, and reduced the replicas in the ISR and the ELR to fewer than
     /// `min.insync.replicas`. Precedes the election in the same change.
     ReassignedBelowMinIsr {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The reassigned partition.
+        partition: PartitionIndex,
     },
     /// While one `exists`, the controller must elect a replica that has all committed records, so the partition
     /// must survive lost disks. Precedes the election in the same change.
     IntactReplica {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The partition whose replicas were checked.
+        partition: PartitionIndex,
         /// An eligible replica has not stopped uncleanly since it was last in sync.
         exists: bool,
     },
     /// The health of a partition differs from the last one reported.
     StatusChanged {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The partition whose health changed.
+        partition: PartitionIndex,
         /// It applies from now on.
         status: Status,
     },
@@ -244,15 +244,15 @@ pub enum Evidence {
     },
     /// A defect keeps a partition from making progress.
     Stalled {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// The stuck partition.
+        partition: PartitionIndex,
         /// It is blamed if the partition does not recover.
         cause: Cause,
     },
     /// A node or the monitor has checked a property. Only violations are reported more than once.
     Evaluated {
-        /// The index of the partition, counted across all topics.
-        partition: u32,
+        /// Where it was checked.
+        partition: PartitionIndex,
         /// A guarantee or a self-check.
         property: Property,
         /// The result of this check.
@@ -294,8 +294,8 @@ pub enum Evidence {
 pub struct Stream {
     /// The index of the producer in the specification.
     pub producer: u32,
-    /// The index of the partition, counted across all topics.
-    pub partition: u32,
+    /// The destination of the records.
+    pub partition: PartitionIndex,
 }
 
 /// Consecutive records of a stream. All attempts to send a batch have the same value.
@@ -320,8 +320,8 @@ impl Batch {
 /// The replica of a partition on one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Replica {
-    /// The index of the partition, counted across all topics.
-    pub partition: u32,
+    /// The partition that it copies.
+    pub partition: PartitionIndex,
     /// The `broker.id`.
     pub broker: i32,
 }

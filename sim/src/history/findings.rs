@@ -5,7 +5,7 @@
 
 use super::{Health, LatencyQuantiles, Outages, Overview, Recovery};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Allowance, Cause, Evaluation, Evaluations};
+use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
 use crate::properties::Property;
 use crate::protocol::Acks;
 
@@ -36,7 +36,7 @@ pub struct Findings {
     pub outages: Outages,
     /// The partitions whose outage never ended: a late record still waits; or new records prolonged it until the
     /// load ended; or the last records of a producer failed or were lost, and nothing shows that the next would succeed.
-    pub open_outages: Vec<usize>,
+    pub open_outages: Vec<PartitionIndex>,
     /// The longest time in which one partition had no running leader.
     pub leaderless_max: SimDuration,
     /// The longest reassignment of one partition that has ended.
@@ -120,15 +120,20 @@ pub struct Violation {
     pub allowed_by: Option<Allowance>,
     /// When it first happened.
     pub at: SimTime,
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// Where it was violated.
+    pub partition: PartitionIndex,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
 }
 
 impl Violation {
     /// Returns a violation that no setting allows and that affects no records.
-    pub(super) fn new(property: Property, cause: Cause, at: SimTime, partition: usize) -> Self {
+    pub(super) fn new(
+        property: Property,
+        cause: Cause,
+        at: SimTime,
+        partition: PartitionIndex,
+    ) -> Self {
         Violation {
             property,
             cause,
@@ -146,7 +151,7 @@ impl std::fmt::Display for Violation {
             property,
             cause,
             at,
-            partition,
+            partition: PartitionIndex(partition),
             ..
         } = self;
         write!(
@@ -163,8 +168,8 @@ impl std::fmt::Display for Violation {
 pub struct Loss {
     /// When the partition dropped them. A replaced leader can acknowledge records after this time.
     pub at: SimTime,
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// Where the records were written.
+    pub partition: PartitionIndex,
     /// The broker that was elected without them; `None` if no election was involved.
     pub leader: Option<i32>,
     /// The number of records with this explanation.
@@ -182,8 +187,8 @@ pub struct Loss {
 pub struct Duplicate {
     /// The time of the first append. Those of the next 10 s belong to the same entry.
     pub at: SimTime,
-    /// The index of the partition, counted across all topics.
-    pub partition: usize,
+    /// Where the records were appended.
+    pub partition: PartitionIndex,
     /// The number of extra copies.
     pub records: u64,
 }
@@ -235,7 +240,7 @@ impl Findings {
         property: Property,
         evaluation: Evaluation,
         at: SimTime,
-        partition: usize,
+        partition: PartitionIndex,
     ) {
         match evaluation {
             Evaluation::Violated(cause) => self.add(Violation::new(property, cause, at, partition)),

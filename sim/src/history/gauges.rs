@@ -4,6 +4,7 @@ use super::CheckerConfig;
 use super::outage::{Outage, Timelines};
 use super::waits::WaitTracker;
 use crate::engine::{SimDuration, SimTime};
+use crate::event::PartitionIndex;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionGauges {
@@ -35,7 +36,7 @@ impl Gauges {
     pub(super) fn set(
         &mut self,
         now: SimTime,
-        partition: usize,
+        partition: PartitionIndex,
         is_leaderless: bool,
         is_under_min_isr: bool,
         waits: &WaitTracker,
@@ -56,7 +57,7 @@ impl Gauges {
     /// Counts periods up to `now`. As impaired periods, they last until `until`.
     fn count(
         &mut self,
-        partition: usize,
+        partition: PartitionIndex,
         periods: PartitionGauges,
         now: SimTime,
         until: SimTime,
@@ -94,7 +95,7 @@ impl Gauges {
         has_open_outage: &[bool],
         waits: &WaitTracker,
     ) -> Self {
-        for (partition, &is_reported) in has_open_outage.iter().enumerate() {
+        for (partition, &is_reported) in PartitionIndex::enumerate(has_open_outage) {
             let until = if is_reported { end } else { SimTime::MAX };
             self.count(partition, self.partitions[partition], end, until, waits);
         }

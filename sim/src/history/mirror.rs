@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::reader::Reader;
 use super::replicas::Replicas;
 use crate::engine::SimTime;
-use crate::event::{Batch, Span};
+use crate::event::{Batch, PartitionIndex, Span};
 use crate::protocol::Offset;
 
 /// Maps the records of a mirror's stream to the records of its source.
@@ -61,7 +61,7 @@ impl Origins {
 #[derive(Clone, Debug, Default)]
 pub(super) struct MirrorHistory {
     /// The source partition.
-    pub source: u32,
+    pub source: PartitionIndex,
     /// The source offsets of the records that the target has not acknowledged.
     pub origins: Origins,
     /// The offsets of the source that reached the target, or that hold no record.
@@ -75,7 +75,7 @@ pub(super) struct MirrorHistory {
 }
 
 impl MirrorHistory {
-    pub(crate) fn new(source: u32) -> Self {
+    pub(crate) fn new(source: PartitionIndex) -> Self {
         MirrorHistory {
             source,
             ..Self::default()

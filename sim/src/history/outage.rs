@@ -1,6 +1,7 @@
 //! The periods in which producers could not write to a partition.
 
 use crate::engine::{SimDuration, SimTime};
+use crate::event::PartitionIndex;
 
 /// The default of [`CheckerConfig::outage_threshold`](super::CheckerConfig::outage_threshold).
 pub const OUTAGE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
@@ -87,7 +88,7 @@ impl Timeline {
 /// The outages of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timelines {
-    /// By the index of the partition, counted across all topics.
+    /// By [`PartitionIndex`].
     pub partitions: Vec<Timeline>,
     /// The periods in which any partition had an outage.
     pub cluster: Timeline,
@@ -106,14 +107,14 @@ impl Timelines {
     ///
     /// # Panics
     /// If the partition does not exist.
-    pub fn add(&mut self, partition: usize, outage: Outage) {
+    pub fn add(&mut self, partition: PartitionIndex, outage: Outage) {
         self.partitions[partition].add(outage);
         self.cluster.add(outage);
     }
 
     /// Returns each listed outage with its partition; by partition, then by time.
-    pub fn iter(&self) -> impl Iterator<Item = (usize, &Outage)> + Clone {
-        let partitions = self.partitions.iter().enumerate();
+    pub fn iter(&self) -> impl Iterator<Item = (PartitionIndex, &Outage)> + Clone {
+        let partitions = (0..).map(PartitionIndex).zip(&self.partitions);
         partitions.flat_map(|(index, it)| it.listed.iter().map(move |outage| (index, outage)))
     }
 
@@ -195,8 +196,9 @@ mod tests {
     #[test]
     fn a_full_list_keeps_the_total_and_the_longest() {
         let mut all = Timelines::new(1);
-        all.add(0, outage(0, 5));
-        (1..=10_000).for_each(|index| all.add(0, outage(index * 10, index * 10 + 2)));
+        all.add(PartitionIndex(0), outage(0, 5));
+        (1..=10_000)
+            .for_each(|index| all.add(PartitionIndex(0), outage(index * 10, index * 10 + 2)));
         assert!(all.iter().count() <= OUTAGES_MAX);
         assert_eq!(all.longest(), SimDuration::from_secs(5));
         assert_eq!(all.total(), SimDuration::from_secs(20_005));

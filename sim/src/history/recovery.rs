@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::commits::Uncommitted;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Cause, Evaluation, Status};
+use crate::event::{Cause, Evaluation, PartitionIndex, Status};
 use crate::protocol::profile::Defect;
 
 /// A follower that has caught up counts as refused if it is outside the ISR this much later.
@@ -114,7 +114,7 @@ impl RecoveryCheck {
         }
     }
 
-    pub(crate) fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
+    pub(crate) fn set_status(&mut self, at: SimTime, partition: PartitionIndex, status: Status) {
         let health = &mut self.partitions[partition];
         let old = std::mem::replace(&mut health.status, status);
         if !can_commit(old) {
@@ -150,7 +150,12 @@ impl RecoveryCheck {
         });
     }
 
-    pub(crate) fn fetched_outside_isr(&mut self, at: SimTime, partition: usize, is_behind: bool) {
+    pub(crate) fn fetched_outside_isr(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        is_behind: bool,
+    ) {
         let health = &mut self.partitions[partition];
         if let Some(at) = health.caught_up_at.take_if(|it| at - *it >= JOIN_TIME) {
             health.refused_at.get_or_insert((at, at)).1 = at;
@@ -163,22 +168,22 @@ impl RecoveryCheck {
     }
 
     /// A throttle keeps a follower from fetching. That does not explain a missing leader.
-    pub(crate) fn throttled(&mut self, at: SimTime, partition: usize) {
+    pub(crate) fn throttled(&mut self, at: SimTime, partition: PartitionIndex) {
         if !self.partitions[partition].status.is_offline {
             self.fetched_outside_isr(at, partition, true);
         }
     }
 
-    pub(crate) fn set_at_capacity(&mut self, partition: usize, at: Option<SimTime>) {
+    pub(crate) fn set_at_capacity(&mut self, partition: PartitionIndex, at: Option<SimTime>) {
         self.partitions[partition].at_capacity = at;
     }
 
     /// Sets the defect that explains why a partition does not recover.
-    pub(crate) fn set_stalled(&mut self, partition: usize, cause: Cause) {
+    pub(crate) fn set_stalled(&mut self, partition: PartitionIndex, cause: Cause) {
         self.partitions[partition].stalled_by = Some(cause);
     }
 
-    pub(crate) fn status(&self, partition: usize) -> Status {
+    pub(crate) fn status(&self, partition: PartitionIndex) -> Status {
         self.partitions[partition].status
     }
 
@@ -218,7 +223,7 @@ impl RecoveryCheck {
     }
 
     /// Returns since when a partition has had a running leader and enough members; `SimTime::MAX` if it lacks them.
-    pub(crate) fn led_since(&self, partition: usize) -> SimTime {
+    pub(crate) fn led_since(&self, partition: PartitionIndex) -> SimTime {
         let health = &self.partitions[partition];
         if can_commit(health.status) {
             health.writable_since
@@ -228,7 +233,7 @@ impl RecoveryCheck {
     }
 
     /// Returns since when nothing has kept a partition from committing records; `SimTime::MAX` if something does.
-    pub(crate) fn ready_at(&self, partition: usize) -> SimTime {
+    pub(crate) fn ready_at(&self, partition: PartitionIndex) -> SimTime {
         self.quiet_since()
             .map_or(SimTime::MAX, |since| since.max(self.led_since(partition)))
     }
@@ -245,15 +250,15 @@ impl RecoveryCheck {
         end: SimTime,
         quiet_time: SimDuration,
         uncommitted: &[Uncommitted],
-    ) -> (Recovery, Vec<(usize, Cause)>) {
+    ) -> (Recovery, Vec<(PartitionIndex, Cause)>) {
         let quiet_since = self.quiet_since();
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
         let is_recent = |at: Option<SimTime>| at.is_some() && !is_older(at, quiet_time);
         let (mut unrecovered, mut is_catching_up, mut is_at_capacity) = (Vec::new(), false, false);
-        for (partition, health) in self.partitions.iter().enumerate() {
+        for (partition, health) in PartitionIndex::enumerate(&self.partitions) {
             let is_overdue = is_older(health.failing_since, quiet_time)
                 || is_older(health.reassigning_since, quiet_time)
-                || uncommitted[partition].stall >= quiet_time;
+                || uncommitted[partition.index()].stall >= quiet_time;
             let is_excused = is_recent(health.at_capacity) && !health.status.is_offline;
             is_at_capacity |= is_excused
                 && (is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync());

@@ -276,10 +276,7 @@ impl Monitor {
         }
         if old != status {
             self.stats.catch_up.was_out_of_sync[partition] |= status.is_out_of_sync();
-            out.emit(Evidence::StatusChanged {
-                partition: partition.0,
-                status,
-            });
+            out.emit(Evidence::StatusChanged { partition, status });
         }
     }
 
@@ -297,7 +294,7 @@ impl Monitor {
         obstacle.since = until;
         if since < until {
             out.emit(Change::Unavailable(Unavailable {
-                partition: partition.index(),
+                partition,
                 from: since,
                 until,
                 reason,

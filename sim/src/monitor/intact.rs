@@ -19,7 +19,7 @@ impl Monitor {
         is_unclean: bool,
         out: &mut Reporter<'_>,
     ) {
-        for (partition, config) in (0..).map(PartitionIndex).zip(&out.config.partitions) {
+        for (partition, config) in PartitionIndex::enumerate(&out.config.partitions) {
             let record = &mut self.partitions[partition];
             match config.slot_of(broker) {
                 Some(slot) if is_unclean => {
@@ -64,7 +64,6 @@ impl Monitor {
         record.intact = record.intact.intersection(eligible).without(record.unclean);
         let exists = !record.intact.is_empty();
         if std::mem::replace(&mut record.has_intact, exists) != exists {
-            let partition = partition.0;
             out.emit(Evidence::IntactReplica { partition, exists });
         }
     }

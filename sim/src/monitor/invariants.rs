@@ -405,7 +405,7 @@ impl Check {
             SimDuration::from_millis(reading.bounds(it).0.clamp(0, i64::MAX.into()) as u64)
         });
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
-        self.is_unknown[partition.index()] = false;
+        self.is_unknown[partition] = false;
         for slot in slots.iter() {
             reading.slot = slot;
             let earlier = previous.as_ref().and_then(|failing| failing[slot]);
@@ -413,10 +413,10 @@ impl Check {
                 Truth::NoPremise => {}
                 Truth::Unknown => {
                     self.result.was_unknown = true;
-                    self.is_unknown[partition.index()] = true;
+                    self.is_unknown[partition] = true;
                     // Only a known value ends a `within` period.
                     if let (Some((since, _)), Some(within)) = (earlier, within) {
-                        self.failing[partition.index()][slot] = earlier;
+                        self.failing[partition][slot] = earlier;
                         if now < since + within {
                             watch.due = watch.due.min(since + within);
                         } else {
@@ -438,7 +438,7 @@ impl Check {
                         let event = format!("the condition became false at {since}, {reason}");
                         return self.violate(&reading, event);
                     }
-                    self.failing[partition.index()][slot] = Some((since, reason));
+                    self.failing[partition][slot] = Some((since, reason));
                     watch.due = watch.due.min(now.max(since + within));
                 }
             }
@@ -463,11 +463,11 @@ impl Check {
 
     #[cold]
     fn violate(&mut self, reading: &Reading<'_>, event: String) {
-        self.is_violated[reading.partition.index()] = true;
+        self.is_violated[reading.partition] = true;
         self.result.partitions += 1;
         let first = || InvariantViolation {
             at: reading.now,
-            partition: reading.partition.index(),
+            partition: reading.partition,
             follower: self.is_of_follower.then(|| reading.id(reading.slot)),
             event,
             state: reading.describe(&self.invariant),
@@ -527,7 +527,7 @@ impl InvariantChecker {
         });
         let mut has_producers = vec![false; partitions];
         for stream in spec.streams() {
-            has_producers[stream.partition as usize] = true;
+            has_producers[stream.partition] = true;
         }
         let watch = Watch {
             touched: 0,
@@ -599,7 +599,7 @@ impl InvariantChecker {
         for check in &mut self.checks {
             let is_touched =
                 is_due || watch.touched == group::ALL || watch.touched & check.groups != 0;
-            if is_touched && !check.is_violated[partition.index()] {
+            if is_touched && !check.is_violated[partition] {
                 check.evaluate(reading, watch, is_due);
             }
         }

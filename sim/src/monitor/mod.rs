@@ -74,7 +74,7 @@ impl Judge<'_> {
         if self.reported.record(property, evaluation)
             || matches!(evaluation, Evaluation::Violated(_))
         {
-            let partition = self.partition.0;
+            let partition = self.partition;
             self.observer.emit(
                 self.now,
                 Evidence::Evaluated {
@@ -147,7 +147,7 @@ impl From<KnownCause> for Cause {
 fn records_of(batch: &ProduceBatch) -> Batch {
     let stream = Stream {
         producer: batch.producer,
-        partition: batch.partition.0,
+        partition: batch.partition,
     };
     Batch {
         stream,
@@ -251,7 +251,7 @@ impl Monitor {
         slot: ReplicaSlot,
     ) -> event::Replica {
         event::Replica {
-            partition: partition.0,
+            partition,
             broker: self.ids[config.partitions[partition].hosts[slot].broker],
         }
     }
@@ -281,7 +281,7 @@ impl Monitor {
             let replica = self.id_of(view.config, partition, 0);
             let epoch = view.replica(partition, 0).leader_epoch();
             out.emit(Change::Election(LeaderChange {
-                partition: partition.index(),
+                partition,
                 to: Some(replica.broker),
                 ..LeaderChange::default()
             }));
@@ -333,7 +333,7 @@ impl Monitor {
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
         let id = |replica: &Replica| event::Replica {
-            partition: replica.partition().0,
+            partition: replica.partition(),
             broker: broker_id,
         };
         match *event {
@@ -416,7 +416,7 @@ impl Monitor {
                         self.backlog.on_catching_up(now);
                     }
                     out.emit(Evidence::FetchedOutsideIsr {
-                        partition: partition.0,
+                        partition,
                         is_behind,
                     });
                 }
@@ -449,7 +449,7 @@ impl Monitor {
             } => {
                 let from = before.log_end_offset;
                 let log = replica.log();
-                let partition = replica.partition().index();
+                let partition = replica.partition();
                 let to = log.log_end_offset;
                 stats.records_truncated += (from - to) as u64;
                 stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
@@ -468,7 +468,7 @@ impl Monitor {
                 });
             }
             NodeEvent::RetentionSkewed { .. } => {}
-            NodeEvent::Expired(PartitionIndex(partition), span) => {
+            NodeEvent::Expired(partition, span) => {
                 out.emit(RecordEvent::Expired { partition, span })
             }
             NodeEvent::Deleted {
@@ -484,7 +484,7 @@ impl Monitor {
                 if is_change {
                     self.publish(
                         Change::LogDeleted {
-                            partition: replica.partition().index(),
+                            partition: replica.partition(),
                             broker: broker_id,
                             reason,
                         },
@@ -528,7 +528,7 @@ impl Monitor {
                 stats.isr_changes_refused += 1;
                 self.excuse_refused_removal(replica.partition());
                 out.emit(Change::IsrRefused {
-                    partition: replica.partition().index(),
+                    partition: replica.partition(),
                     broker: broker_id,
                     error,
                 });
@@ -619,7 +619,7 @@ impl Monitor {
             } => {
                 out.emit(RecordEvent::Read {
                     consumer,
-                    partition: partition.0,
+                    partition,
                     span,
                 });
             }
@@ -631,7 +631,7 @@ impl Monitor {
             }
             NodeEvent::Stalled(partition, defect) => {
                 out.emit(Evidence::Stalled {
-                    partition: partition.0,
+                    partition,
                     cause: Cause::Defect(defect),
                 });
             }
@@ -659,7 +659,7 @@ impl Monitor {
             }
             NodeEvent::IsrProposed(partition, slots) => {
                 let proposal = Change::IsrProposed {
-                    partition: partition.index(),
+                    partition,
                     broker: broker_id,
                     followers: self.ids_of(config, partition, slots),
                 };
@@ -695,7 +695,7 @@ impl Monitor {
                 let (offset, lag_ms) = (after.log_end_offset, lag_ms(after, now));
                 let kind = StepKind::Fetched {
                     slot,
-                    partition: partition.index(),
+                    partition,
                     broker,
                     follower: self.id_of(config, partition, slot).broker,
                     offset,
@@ -717,7 +717,7 @@ impl Monitor {
                 {
                     let known = *state.follower(slot);
                     out.emit(Event::IsrCheck {
-                        partition: partition.index(),
+                        partition,
                         broker,
                         follower: self.id_of(config, partition, slot).broker,
                         lag_messages: state.log_end_offset() - known.log_end_offset,
@@ -780,7 +780,7 @@ impl Monitor {
         }
         let leader_epoch = self.partitions[partition].epochs[slot];
         let role = LocalRoleChange {
-            partition: partition.index(),
+            partition,
             broker: self.ids[broker],
             leads,
             leader_epoch,
@@ -846,7 +846,7 @@ impl Monitor {
                         .filter(|leader| leader.state().is_leading())
                     {
                         let replica = event::Replica {
-                            partition: leader.partition().0,
+                            partition: leader.partition(),
                             broker: self.ids[id],
                         };
                         out.emit(Evidence::LeaderServes {

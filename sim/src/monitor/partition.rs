@@ -205,9 +205,7 @@ impl Monitor {
         if defects.contains(Defect::ReassignedBelowMinIsr)
             && record.completes_below_min_isr(replicas, isr.union(elr))
         {
-            out.emit(Evidence::ReassignedBelowMinIsr {
-                partition: partition.0,
-            });
+            out.emit(Evidence::ReassignedBelowMinIsr { partition });
         }
         record.leader = leader;
         record.leader_epoch = state.leader_epoch;
@@ -251,7 +249,7 @@ impl Monitor {
                 .map(|slots| self.ids_of(config, partition, slots));
             self.publish(
                 Change::Reassigned {
-                    partition: partition.index(),
+                    partition,
                     added,
                     removed,
                 },
@@ -278,7 +276,7 @@ impl Monitor {
             let [from, to] = [old_leader, leader]
                 .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
             let election = LeaderChange {
-                partition: partition.index(),
+                partition,
                 from,
                 to,
                 leader_epoch: state.leader_epoch,
@@ -294,7 +292,7 @@ impl Monitor {
             let [old_elr, new_elr] =
                 [old_elr, elr].map(|slots| self.ids_of(config, partition, slots));
             out.emit(Change::Elr {
-                partition: partition.index(),
+                partition,
                 old_elr,
                 new_elr,
             });
@@ -324,7 +322,7 @@ impl Monitor {
             record.cleared_elr = record.cleared_elr.union(record.elr);
             record.intact = record.intact.intersection(record.isr);
             if record.isr.is_empty() {
-                let (partition, cause) = (partition.0, Cause::Defect(defect));
+                let cause = Cause::Defect(defect);
                 out.emit(Evidence::Stalled { partition, cause });
             }
         }
@@ -455,7 +453,7 @@ impl Monitor {
             leader: self
                 .id_of(config, partition, self.partitions[partition].latest)
                 .broker,
-            partition: partition.index(),
+            partition,
             kind,
             replicas: slots.iter().map(describe).collect(),
             old_isr: self.ids_of(config, partition, old_isr),
@@ -495,10 +493,7 @@ impl Monitor {
             .map(|leader| leader.settings(view.config).min_insync_replicas)
             .fold(record.min_isr, u32::min);
         if std::mem::replace(&mut record.lowest_min_isr, value) != value {
-            out.emit(Change::MinIsr {
-                partition: partition.index(),
-                value,
-            });
+            out.emit(Change::MinIsr { partition, value });
         }
     }
 
@@ -569,7 +564,7 @@ impl Monitor {
             let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
             let leads = |slot| view.replica(partition, slot).state().is_leading();
             let is_led = record.leader.is_some_and(leads);
-            let (partition, isr_size) = (partition.index(), record.isr.len());
+            let isr_size = record.isr.len();
             observer.emit(
                 at,
                 Event::Sample(Sample {

@@ -87,7 +87,7 @@ impl Monitor {
                     history.epoch(history.written_as(history.at(log.term(), offset + 1)))
                 });
                 out.emit(Change::LogsDiffer {
-                    partition: partition.index(),
+                    partition,
                     broker,
                     leader,
                     offset,
@@ -189,7 +189,7 @@ impl Monitor {
         observer.emit(
             now,
             Event::States {
-                partition: partition.index(),
+                partition,
                 replicas: &states,
             },
         );

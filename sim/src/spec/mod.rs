@@ -205,7 +205,7 @@ impl ClusterSpec {
         )
     }
 
-    /// The indices of a topic's partitions, counted across all topics.
+    /// The indices of a topic's partitions in the whole cluster.
     pub(crate) fn partitions_of(&self, topic: usize) -> std::ops::Range<u32> {
         let first: usize = self.topics[..topic]
             .iter()
@@ -231,7 +231,7 @@ impl ClusterSpec {
         producer: u32,
     ) -> impl Iterator<Item = (PartitionIndex, Stream)> {
         self.lag.copied_by(producer).map(move |&(source, target)| {
-            let partition = self.partition_index(target).0;
+            let partition = self.partition_index(target);
             (
                 self.partition_index(source),
                 Stream {
@@ -251,10 +251,12 @@ impl ClusterSpec {
     pub(crate) fn streams(&self) -> impl Iterator<Item = Stream> {
         let applications = 0..(self.producers.len() - self.lag.tasks()) as u32;
         let own = |producer| {
-            (self.partitions_written_by(producer)).map(move |partition| Stream {
-                producer,
-                partition,
-            })
+            self.partitions_written_by(producer)
+                .map(PartitionIndex)
+                .map(move |partition| Stream {
+                    producer,
+                    partition,
+                })
         };
         applications
             .flat_map(own)
@@ -263,7 +265,10 @@ impl ClusterSpec {
 
     /// Returns the smallest range with all partitions that a producer writes.
     pub(crate) fn partitions_written_by(&self, producer: u32) -> std::ops::Range<u32> {
-        let targets = || self.copied_by(producer).map(|(_, target)| target.partition);
+        let targets = || {
+            self.copied_by(producer)
+                .map(|(_, target)| target.partition.0)
+        };
         if let Some((first, last)) = targets().min().zip(targets().max()) {
             return first..last + 1;
         }
@@ -274,7 +279,7 @@ impl ClusterSpec {
         }
     }
 
-    /// Returns the index of a partition, counted across all topics.
+    /// Returns the index of a partition in the whole cluster.
     ///
     /// # Panics
     /// If the topic does not exist.

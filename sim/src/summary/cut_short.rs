@@ -1,25 +1,25 @@
 //! Why the load of a run ended before its result was known.
 
 use crate::engine::SimTime;
+use crate::event::PartitionIndex;
 
-/// Something that changed while a run settled, or that never ended. A `usize` is the index of a
-/// partition, counted across all topics.
+/// Something that changed while a run settled, or that never ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CutShort {
     /// The partition got another leader, or none, at this time.
-    LeaderChanged(usize, SimTime),
+    LeaderChanged(PartitionIndex, SimTime),
     /// A replica left the ISR at this time.
-    IsrShrank(usize, SimTime),
+    IsrShrank(PartitionIndex, SimTime),
     /// The operation with this name had steps left.
     Operation(String),
     /// The partition was still being reassigned.
-    Reassignment(usize),
+    Reassignment(PartitionIndex),
     /// An outage of the partition never ended.
-    Outage(usize),
+    Outage(PartitionIndex),
     /// Records were still waiting, although they were not late yet.
     Records,
     /// The partition has committed records, and ended without a leader.
-    NoLeader(usize),
+    NoLeader(PartitionIndex),
     /// This reader, such as `consumer c`, never caught up.
     Backlog(String),
     /// This reader was still falling behind when the load ended.
@@ -34,7 +34,7 @@ pub enum CutShort {
 
 impl CutShort {
     /// Returns its partition, if it is about one.
-    pub fn partition(&self) -> Option<usize> {
+    pub fn partition(&self) -> Option<PartitionIndex> {
         match *self {
             CutShort::LeaderChanged(partition, _)
             | CutShort::IsrShrank(partition, _)

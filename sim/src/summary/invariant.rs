@@ -1,6 +1,7 @@
 //! The results of the invariants that users write.
 
 use crate::engine::SimTime;
+use crate::event::PartitionIndex;
 
 /// The result of one [`Invariant`](crate::spec::invariant::Invariant) in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +30,7 @@ pub struct InvariantViolation {
     /// With `within`, the end of that time.
     pub at: SimTime,
     /// The cluster-wide partition index.
-    pub partition: usize,
+    pub partition: PartitionIndex,
     /// The `broker.id`; `None` unless the invariant reads a quantity of a follower.
     pub follower: Option<i32>,
     /// The event that made the condition false, such as `after the ISR changed`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Backlog, Outlook};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Accuracy, LagParts, LagSample, QuietRises};
+use crate::event::{Accuracy, LagParts, LagSample, PartitionIndex, QuietRises};
 use crate::protocol::share::ShareOffset;
 
 /// The name of the lag rule of share groups.
@@ -48,7 +48,7 @@ pub struct LagSummary {
     /// The counters of all share groups together.
     pub groups: ShareCounts,
     /// By partition index: the records that no mirror reads, although one reads their topic.
-    pub unread: BTreeMap<usize, i64>,
+    pub unread: BTreeMap<PartitionIndex, i64>,
 }
 
 /// The backlog and the reported lags of one mirror or share group.
@@ -65,8 +65,8 @@ pub struct ReaderSummary {
 /// One partition of a mirror or share group.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct PartitionLag {
-    /// Counted across all topics.
-    pub index: usize,
+    /// For a mirror, the source partition.
+    pub index: PartitionIndex,
     /// The true backlog.
     pub backlog: Backlog,
     /// The last lag by the reader's first rule; `None` if it was unknown.
@@ -118,7 +118,7 @@ impl ReaderSummary {
     fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
         self.partitions.resize_with(samples.len(), Default::default);
         for (it, sample) in self.partitions.iter_mut().zip(samples) {
-            it.index = sample.partition.unwrap_or(0);
+            it.index = sample.partition.unwrap_or_default();
             it.reported = sample.reported;
             it.backlog.record(at, sample, cycle);
             match sample.parts {

@@ -25,7 +25,7 @@ pub use properties::PropertyHistory;
 pub(crate) use trend::Trend;
 
 use crate::engine::SimTime;
-use crate::event::ResourceUsage;
+use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
 use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
@@ -136,7 +136,7 @@ pub struct RunSummary {
     pub throttled: Vec<ThrottleUsage>,
     /// The first 100,000 ends of waits in producers, each with its partition and its time in nanoseconds.
     /// Repetitions within a second are omitted.
-    pub wait_ends: std::collections::BTreeSet<(usize, u64, WaitEnd)>,
+    pub wait_ends: std::collections::BTreeSet<(PartitionIndex, u64, WaitEnd)>,
     /// The sum over all topics.
     pub timestamps: TimestampStats,
     /// By topic, in the order of the specification. Topics at the end can be missing.

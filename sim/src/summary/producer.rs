@@ -2,6 +2,7 @@
 
 use super::{RunSummary, WaitEnd};
 use crate::engine::SimTime;
+use crate::event::PartitionIndex;
 use crate::protocol::ProduceError;
 
 /// Bounds the memory of [`RunSummary::wait_ends`].
@@ -20,7 +21,7 @@ pub(crate) enum ProducerCount {
     /// With the setting that it exceeds.
     TooLarge(&'static str),
     /// With the index of its partition.
-    WaitEnded(u32, WaitEnd),
+    WaitEnded(PartitionIndex, WaitEnd),
 }
 
 impl RunSummary {
@@ -37,7 +38,7 @@ impl RunSummary {
             ProducerCount::Failed => self.requests_failed += 1,
             ProducerCount::TooLarge(setting) => *self.too_large.entry(setting).or_default() += 1,
             ProducerCount::WaitEnded(partition, end) => {
-                let entry = |at_ns| (partition as usize, at_ns, end);
+                let entry = |at_ns| (partition, at_ns, end);
                 let since_ns = now.as_nanos().saturating_sub(1_000_000_000);
                 let mut recent = self.wait_ends.range(entry(since_ns)..entry(u64::MAX));
                 if !recent.any(|it| it.2 == end) && self.wait_ends.len() < WAIT_ENDS_MAX {

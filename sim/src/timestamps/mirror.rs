@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use crate::event::PartitionIndex;
 use crate::protocol::{Offset, TimeMs};
 use crate::spec::{ClusterSpec, Retention};
 
@@ -53,8 +54,7 @@ impl Runs {
 /// The timestamps of the records of one partition that a mirror may still send.
 #[derive(Clone, Debug)]
 pub(crate) struct MirrorTimestamps {
-    /// The index of the source partition.
-    pub source: usize,
+    pub source: PartitionIndex,
     /// The number of its records at time 0, and the settings that date them.
     initial: Offset,
     retention: Retention,
@@ -65,10 +65,10 @@ pub(crate) struct MirrorTimestamps {
 }
 
 impl MirrorTimestamps {
-    pub(crate) fn new(source: usize, spec: &ClusterSpec) -> Self {
+    pub(crate) fn new(source: PartitionIndex, spec: &ClusterSpec) -> Self {
         let (topic, number) = spec
             .all_partitions()
-            .nth(source)
+            .nth(source.index())
             .expect("the source exists");
         MirrorTimestamps {
             source,

@@ -12,7 +12,7 @@ use crate::event::{BatchOutcome, Event, Observer, Stream, TimestampCheck};
 use crate::monitor::Monitor;
 use crate::properties::Property;
 use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
 use crate::protocol::timestamp::{
     Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, StoredRecord, TimestampPolicy,
@@ -124,7 +124,7 @@ impl Timestamps {
                     .collect(),
                 mirrors: spec
                     .copies()
-                    .map(|(from, to)| (to, MirrorTimestamps::new(from.index(), spec)))
+                    .map(|(from, to)| (to, MirrorTimestamps::new(from, spec)))
                     .collect(),
                 sent: Vec::new(),
                 created: Vec::new(),
@@ -134,12 +134,12 @@ impl Timestamps {
         })
     }
 
-    pub(crate) fn topic_of(&self, partition: usize) -> usize {
+    pub(crate) fn topic_of(&self, partition: PartitionIndex) -> usize {
         self.partitions[partition].topic
     }
 
     /// A leader of the partition is elected whose log ends at `end_offset`.
-    pub(crate) fn elected(&mut self, partition: usize, epoch: i32, end_offset: Offset) {
+    pub(crate) fn elected(&mut self, partition: PartitionIndex, epoch: i32, end_offset: Offset) {
         self.partitions[partition].elect(epoch, end_offset);
     }
 
@@ -157,7 +157,7 @@ impl Timestamps {
             first_record,
             ..
         } = *batch;
-        let partition = batch.partition.0;
+        let partition = batch.partition;
         let mirror = self.mirrors.get(&Stream {
             producer,
             partition,
@@ -212,7 +212,7 @@ impl Timestamps {
         monitor: &mut Monitor,
         observer: &mut dyn Observer,
     ) -> Result<Option<LargestTimestamp>, ProduceError> {
-        let (index, producer) = (request.partition.index(), request.producer);
+        let (index, producer) = (request.partition, request.producer);
         let topic = self.partitions[index].topic;
         let Some(policy) = self.policies[topic] else {
             return Ok(None);
@@ -287,7 +287,7 @@ impl Timestamps {
         monitor: &mut Monitor,
         observer: &mut dyn Observer,
     ) {
-        let index = request.partition.index();
+        let index = request.partition;
         let mut record =
             |it, holds: bool| monitor.record(request.partition, it, holds, now, observer);
         let Some(Accepted {
@@ -384,7 +384,7 @@ impl Timestamps {
         observer.emit(
             at,
             Event::Timestamps(TimestampCheck {
-                partition: request.partition.index(),
+                partition: request.partition,
                 policy,
                 broker_clock,
                 created: &self.created,

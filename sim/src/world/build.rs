@@ -46,7 +46,7 @@ impl Cluster {
             .map(|(topic, number)| topic.partitions[number].replicas.len());
         let (mut controller, epochs) = setup::controller(&config, assigned);
         let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
-        for (partition, (topic, number)) in (0..).map(PartitionIndex).zip(spec.all_partitions()) {
+        for (partition, (topic, number)) in PartitionIndex::enumerate(spec.all_partitions()) {
             let partition_spec = &topic.partitions[number];
             let stored = topic.stored_records(number);
             let mut stored_term = TermId::EMPTY;
@@ -331,7 +331,7 @@ impl Cluster {
                 linger: producer.settings.linger,
                 mirror_sources: spec
                     .copied_by(id)
-                    .map(|(from, to)| (to.partition, from.0))
+                    .map(|(from, to)| (to.partition, from))
                     .collect(),
             });
         CheckerConfig {
@@ -353,8 +353,8 @@ impl Cluster {
         self.environment
             .monitor
             .emit_initial_state(view!(self), observer);
-        for (partition, (topic, number)) in (0..).zip(self.spec.all_partitions()) {
-            let term = view!(self).replica(PartitionIndex(partition), 0).term();
+        for (partition, (topic, number)) in PartitionIndex::enumerate(self.spec.all_partitions()) {
+            let term = view!(self).replica(partition, 0).term();
             for span in self
                 .arena
                 .records
@@ -428,7 +428,7 @@ fn config(spec: &ClusterSpec) -> Config {
 fn divide_page_caches(spec: &ClusterSpec, partitions: &mut [PartitionConfig]) {
     let mut is_written = vec![false; partitions.len()];
     spec.streams()
-        .for_each(|it| is_written[it.partition as usize] = true);
+        .for_each(|it| is_written[it.partition] = true);
     let written = partitions.iter_mut().zip(is_written);
     let written = Vec::from_iter(written.filter_map(|(partition, is)| is.then_some(partition)));
     let mut counts = vec![0; spec.brokers.len()];

@@ -182,11 +182,11 @@ fn find_triggers(event: &Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i3
 }
 
 /// Returns the partition, the broker and the new end offset if an event changes a log.
-fn new_log_end(event: &Event<'_>) -> Option<(usize, i32, Offset)> {
+fn new_log_end(event: &Event<'_>) -> Option<(PartitionIndex, i32, Offset)> {
     match *event {
         Event::Record(
             RecordEvent::Appended { replica, span, .. } | RecordEvent::Replicated { replica, span },
-        ) => Some((replica.partition as usize, replica.broker, span.end)),
+        ) => Some((replica.partition, replica.broker, span.end)),
         Event::Change(Change::Truncation(it)) => Some((it.partition, it.broker, it.to)),
         Event::Change(Change::LogDeleted {
             partition, broker, ..

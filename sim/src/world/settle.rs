@@ -20,7 +20,7 @@ const POLL_MAX: SimDuration = SimDuration::from_millis(100);
 
 /// The first election or shrink of each partition.
 #[derive(Default)]
-struct LateChanges(BTreeMap<usize, CutShort>);
+struct LateChanges(BTreeMap<PartitionIndex, CutShort>);
 
 impl Observer for LateChanges {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
@@ -134,9 +134,9 @@ impl Cluster {
             if self.acting_leader(partition).is_none()
                 && self.environment.monitor.has_committed(partition)
             {
-                Some(CutShort::NoLeader(partition.index()))
+                Some(CutShort::NoLeader(partition))
             } else {
-                let reason = CutShort::Reassignment(partition.index());
+                let reason = CutShort::Reassignment(partition);
                 state.is_reassigning().then_some(reason)
             }
         })

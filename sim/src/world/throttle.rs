@@ -41,7 +41,6 @@ impl Cluster {
     /// Reports the replicas that a throttle keeps from fetching. They are behind, not stuck.
     pub(crate) fn report_throttled(&self, now: SimTime, observer: &mut dyn Observer) {
         for partition in self.brokers.iter().flat_map(|it| it.throttled_partitions()) {
-            let partition = partition.0;
             observer.emit(now, Evidence::Throttled { partition });
         }
     }

@@ -3,7 +3,7 @@
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     BrokerChangeKind, Change, Event, Interest, IsrAuthor, IsrChange, LeaderChange, NoObserver,
-    Observer, RecordEvent, Truncation, Unavailability, Unavailable,
+    Observer, PartitionIndex, RecordEvent, Truncation, Unavailability, Unavailable,
 };
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
@@ -87,13 +87,13 @@ impl Observer for Recorder {
             Event::Change(Change::Isr(change)) => {
                 self.lines.push(format!(
                     "{} isr of {} {:?} {:?}",
-                    at, change.partition, change.new_isr, change.by
+                    at, change.partition.0, change.new_isr, change.by
                 ));
                 self.isr.push(change.clone());
                 self.last_isr_change = at;
             }
             &Event::Change(Change::IsrRefused {
-                partition,
+                partition: PartitionIndex(partition),
                 broker: leader,
                 error,
             }) => {
@@ -112,7 +112,7 @@ impl Observer for Recorder {
                 let RecordEvent::Acknowledged { batch, .. } = event else {
                     return;
                 };
-                let (last, longest) = &mut self.gaps[batch.stream.partition as usize];
+                let (last, longest) = &mut self.gaps[batch.stream.partition.index()];
                 *longest = (*longest).max(at.as_millis() - *last);
                 *last = at.as_millis();
             }
@@ -272,7 +272,7 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
             let outages = recorder
                 .outages
                 .iter()
-                .filter(|outage| outage.partition == partition);
+                .filter(|outage| outage.partition.index() == partition);
             let waits = outages.map(|outage| {
                 assert_eq!(
                     outage.reason,
@@ -335,7 +335,7 @@ fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
         spec.faults = faults.to_vec();
         let (recorder, _) = simulate(&spec, 1);
         let waits = recorder.outages.iter().filter(|outage| {
-            outage.partition == 1 && outage.reason == Unavailability::WaitsForFollower(1)
+            outage.partition.index() == 1 && outage.reason == Unavailability::WaitsForFollower(1)
         });
         let wait: u64 = waits.map(|it| (it.until - it.from).as_millis()).sum();
         let gap = recorder.gap(&[1]);
@@ -969,10 +969,13 @@ fn a_follower_that_is_cut_off_stops_writes() {
     let mut spec = six_partitions("kafka-3.9", 40);
     spec.faults = vec![cut(1, 2)];
     let (recorder, _) = simulate(&spec, 1);
-    let outages = recorder
-        .outages
-        .iter()
-        .map(|outage| (outage.partition, outage.until - outage.from, outage.reason));
+    let outages = recorder.outages.iter().map(|outage| {
+        (
+            outage.partition.index(),
+            outage.until - outage.from,
+            outage.reason,
+        )
+    });
     let waits = |(partition, follower)| {
         (
             partition,

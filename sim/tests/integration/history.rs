@@ -3,7 +3,7 @@
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    RecordEvent, Removal, Replica, Span, Status, Stream,
+    PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream,
 };
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
@@ -23,7 +23,7 @@ struct Script {
 
 fn replica(broker: i32) -> Replica {
     Replica {
-        partition: 0,
+        partition: PartitionIndex(0),
         broker,
     }
 }
@@ -100,7 +100,7 @@ impl Script {
         let (stream, first) = (
             Stream {
                 producer,
-                partition: 0,
+                partition: PartitionIndex(0),
             },
             self.sent[producer as usize],
         );
@@ -143,7 +143,7 @@ impl Script {
 
     fn remove(&mut self, broker: i32, reason: Removal) {
         self.event(Change::LogDeleted {
-            partition: 0,
+            partition: PartitionIndex(0),
             broker,
             reason,
         });
@@ -240,7 +240,7 @@ fn destroyed_copies_allow_a_loss_but_do_not_explain_it_if_a_replica_was_intact()
         let (mut script, term) = Script::new();
         script.write(0, term, 0, if exists { &[1, 2, 3] } else { &[1, 2] });
         script.event(Evidence::IntactReplica {
-            partition: 0,
+            partition: PartitionIndex(0),
             exists,
         });
         script.remove(1, Removal::DiskLoss);
@@ -266,13 +266,15 @@ fn a_reassignment_is_blamed_only_for_a_forbidden_loss_before_the_isr_recovers() 
     ] {
         let (mut script, term) = Script::new();
         script.write(0, term, 0, &[1, 2]);
-        script.event(Evidence::ReassignedBelowMinIsr { partition: 0 });
+        script.event(Evidence::ReassignedBelowMinIsr {
+            partition: PartitionIndex(0),
+        });
         let status = Status {
             replication_factor: 3,
             is_under_min_isr: !recovers,
             ..Status::default()
         };
-        let partition = 0;
+        let partition = PartitionIndex(0);
         script.event(Evidence::StatusChanged { partition, status });
         for &broker in lost_disks {
             script.remove(broker, Removal::DiskLoss);
@@ -295,7 +297,7 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
     });
     script.event(RecordEvent::Read {
         consumer: 0,
-        partition: 0,
+        partition: PartitionIndex(0),
         span: first,
     });
     script.elect(3, false);
@@ -354,7 +356,7 @@ fn the_producer_is_not_blamed_if_a_leader_did_not_recognise_a_retry() {
     let (batch, cause) = (script.send(0), Cause::Unknown);
     script.append(batch, term, 0, &[1]);
     script.event(Evidence::Evaluated {
-        partition: 0,
+        partition: PartitionIndex(0),
         property: Property::RetryIsRecognised,
         evaluation: false.into(),
     });
@@ -445,7 +447,7 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
         let (mut script, _) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::StatusChanged {
-            partition: 0,
+            partition: PartitionIndex(0),
             status: Status {
                 missing_replicas: 1,
                 ..Status::default()
@@ -454,7 +456,7 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
         let mut events = std::collections::BTreeMap::from([(end_ms, Evidence::DisturbanceEnded)]);
         for &(time_ms, is_behind) in fetches {
             let fetch = Evidence::FetchedOutsideIsr {
-                partition: 0,
+                partition: PartitionIndex(0),
                 is_behind,
             };
             events.insert(time_ms, fetch);
@@ -463,7 +465,9 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
             script.now = at_ms(time_ms);
             script.event(event);
         }
-        script.checker.set_at_capacity(0, at_capacity_ms.map(at_ms));
+        script
+            .checker
+            .set_at_capacity(PartitionIndex(0), at_capacity_ms.map(at_ms));
         script.checker.finish(at_ms(100_000)).recovery
     };
     let early = [(10_000, false), (50_000, false), (99_000, true)];
@@ -489,15 +493,19 @@ fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
         let (mut script, _) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::StatusChanged {
-            partition: 0,
+            partition: PartitionIndex(0),
             status,
         });
         script.event(Evidence::DisturbanceEnded);
         script.now = at_ms(100_000);
         if status.is_offline {
-            script.event(Evidence::Throttled { partition: 0 });
+            script.event(Evidence::Throttled {
+                partition: PartitionIndex(0),
+            });
         }
-        script.checker.set_at_capacity(0, Some(at_ms(99_000)));
+        script
+            .checker
+            .set_at_capacity(PartitionIndex(0), Some(at_ms(99_000)));
         script.checker.finish(at_ms(100_000)).recovery
     };
     let moving = Status {
@@ -518,7 +526,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         let (mut script, _) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::StatusChanged {
-            partition: 0,
+            partition: PartitionIndex(0),
             status: Status {
                 missing_replicas: 1,
                 ..Status::default()
@@ -545,7 +553,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         recovery(
             10_000,
             Some(Evidence::FetchedOutsideIsr {
-                partition: 0,
+                partition: PartitionIndex(0),
                 is_behind: true
             })
         ),
@@ -555,7 +563,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         recovery(
             10_000,
             Some(Evidence::StatusChanged {
-                partition: 0,
+                partition: PartitionIndex(0),
                 status: Status::default()
             })
         ),

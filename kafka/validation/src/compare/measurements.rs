@@ -236,6 +236,8 @@ fn longest_gaps(deliveries: &[Delivery], start_ms: Option<i64>) -> Vec<i64> {
 
 #[cfg(test)]
 mod tests {
+    use isrlab_sim::event::PartitionIndex;
+
     use super::*;
 
     #[test]
@@ -257,7 +259,7 @@ mod tests {
                 was_blocked: false,
             };
             let mut outages = Timelines::new(1);
-            outages.add(0, outage);
+            outages.add(PartitionIndex(0), outage);
             measured.close_open_gaps(&outages, SimTime::from_secs(10));
             longest_gaps(&measured.acks, None)
         };

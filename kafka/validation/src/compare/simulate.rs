@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::event::{
     BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
-    RecordEvent,
+    PartitionIndex, RecordEvent,
 };
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::LagRule;
@@ -141,7 +141,10 @@ impl Observer for Collector {
             }
             Event::Sample(sample) => {
                 let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
-                let (partition, to) = (sample.partition, assigned.map(|it| it.broker).collect());
+                let (partition, to) = (
+                    sample.partition.index(),
+                    assigned.map(|it| it.broker).collect(),
+                );
                 self.events
                     .push((at_ms, recording::RecordedEvent::Replicas { partition, to }));
             }
@@ -151,7 +154,7 @@ impl Observer for Collector {
                     let processed = sample.processed as i64;
                     measured
                         .progress
-                        .insert(partition, Progress { processed, lag });
+                        .insert(partition.index(), Progress { processed, lag });
                 }
             }
             Event::Lag(sample) if sample.reported.is_some() && sample.end_age_ms.is_some() => {
@@ -170,7 +173,7 @@ impl Observer for Collector {
             Event::Timestamps(check) => match (check.outcome, check.batch.records) {
                 (BatchOutcome::Appended(stored), records) if self.mirror.is_some() => {
                     for timestamp in records.iter().map(|record| stored.timestamp(record)) {
-                        if check.partition == 0 {
+                        if check.partition == PartitionIndex(0) {
                             self.source_timestamps.insert(timestamp);
                         } else {
                             measured.copies += 1;
@@ -198,9 +201,9 @@ impl Observer for Collector {
 impl Collector {
     fn record(&mut self, at_ms: i64, event: &RecordEvent) {
         let (producers, consumers) = self.mirror.unwrap_or((u32::MAX, u32::MAX));
-        let delivery = |partition, records| Delivery {
+        let delivery = |partition: PartitionIndex, records| Delivery {
             at_ms,
-            partition: partition as usize,
+            partition: partition.index(),
             records,
         };
         match *event {
@@ -238,12 +241,12 @@ fn recorded(change: &Change) -> Option<recording::RecordedEvent> {
     use recording::RecordedEvent::*;
     Some(match change {
         Change::Isr(it) => Isr {
-            partition: it.partition,
+            partition: it.partition.index(),
             to: it.new_isr.iter().copied().collect(),
             by_leader: it.by == IsrAuthor::Leader,
         },
         Change::Election(it) => Leader {
-            partition: it.partition,
+            partition: it.partition.index(),
             to: it.to.unwrap_or(-1),
             epoch: it.leader_epoch,
         },

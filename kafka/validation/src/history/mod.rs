@@ -14,7 +14,7 @@ use std::ops::Range;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    RecordEvent, Removal, Replica, Span, Status, Stream, Truncation,
+    PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream, Truncation,
 };
 use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker};
 use isrlab_sim::protocol::log::History;
@@ -122,8 +122,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
         let fault = &plan.spec.faults[accepted.number as usize];
         if fault.kind == FaultKind::MinIsrChange {
             let (topic, value) = (fault.partition.0, fault.min_insync_replicas);
-            let partitions = (0..)
-                .zip(&plan.partitions)
+            let partitions = PartitionIndex::enumerate(&plan.partitions)
                 .filter(|(_, (other, _))| *other == topic);
             events.extend(partitions.map(|(partition, _)| {
                 (accepted.time_ms, Change::MinIsr { partition, value }.into())
@@ -174,7 +173,7 @@ struct PartitionHistory<'a> {
     plan: &'a Plan,
     run: &'a Observations<'a>,
     metadata: &'a PartitionMetadata,
-    partition: u32,
+    partition: PartitionIndex,
     now: i64,
     events: Vec<(i64, Event<'static>)>,
     records: BTreeMap<Key, Record>,
@@ -197,7 +196,7 @@ impl<'a> PartitionHistory<'a> {
             plan,
             run,
             metadata: &run.metadata[partition],
-            partition: partition as u32,
+            partition: PartitionIndex(partition as u32),
             now: 0,
             events: Vec::new(),
             records: BTreeMap::new(),
@@ -211,7 +210,7 @@ impl<'a> PartitionHistory<'a> {
     }
 
     fn into_events(mut self) -> Vec<(i64, Event<'static>)> {
-        let final_logs = &self.run.final_logs[self.partition as usize];
+        let final_logs = &self.run.final_logs[self.partition.index()];
         let final_keys = self.final_keys();
         let leader_log = self.last_leader_log(&final_keys);
 
@@ -225,7 +224,7 @@ impl<'a> PartitionHistory<'a> {
         let replica = self.replica(self.metadata.latest_leader().broker);
         self.set_log(replica.broker, &leader_log, TRUNCATION);
         self.emit(Change::Role(LocalRoleChange {
-            partition: self.partition as usize,
+            partition: self.partition,
             broker: replica.broker,
             leads: false,
             ..LocalRoleChange::default()
@@ -250,7 +249,7 @@ impl<'a> PartitionHistory<'a> {
     }
 
     fn final_keys(&self) -> BTreeMap<i32, Vec<Key>> {
-        let logs = self.run.final_logs[self.partition as usize].iter();
+        let logs = self.run.final_logs[self.partition.index()].iter();
         logs.map(|(&id, log)| (id, keys(log))).collect()
     }
 
@@ -280,7 +279,7 @@ impl<'a> PartitionHistory<'a> {
     }
 
     fn client_events(&self, kind: &'static str) -> Vec<ClientEvent<'a>> {
-        let (clients, partition) = (self.run.clients, self.partition as usize);
+        let (clients, partition) = (self.run.clients, self.partition.index());
         let events = clients.events(kind);
         events
             .filter(|event| event.partition == partition && event.time_ms < self.run.window.end)
@@ -428,7 +427,7 @@ impl<'a> PartitionHistory<'a> {
                 Step::Led(start) => {
                     self.truncate(start.broker, start.offset as usize, TRUNCATION);
                     self.emit(Change::Role(LocalRoleChange {
-                        partition: self.partition as usize,
+                        partition: self.partition,
                         broker: start.broker,
                         leads: true,
                         leader_epoch: start.epoch,
@@ -520,7 +519,7 @@ impl<'a> PartitionHistory<'a> {
     }
 
     fn is_unclean_election_requested(&self) -> bool {
-        let partition = self.plan.partitions[self.partition as usize];
+        let partition = self.plan.partitions[self.partition.index()];
         self.plan.spec.faults.iter().any(|fault| {
             let age_ms = self.now - self.run.window.start - fault.at.as_millis() as i64;
             fault.kind == FaultKind::UncleanElection
@@ -531,7 +530,7 @@ impl<'a> PartitionHistory<'a> {
 
     fn election(&self, broker: i32) -> LeaderChange {
         LeaderChange {
-            partition: self.partition as usize,
+            partition: self.partition,
             to: Some(broker),
             ..LeaderChange::default()
         }
@@ -610,7 +609,7 @@ impl<'a> PartitionHistory<'a> {
             let from = log.len() as Offset;
             log.truncate(length);
             self.emit(Change::Truncation(Truncation {
-                partition: self.partition as usize,
+                partition: self.partition,
                 broker,
                 from,
                 to: length as Offset,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_runner::OVERLOAD;
+use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::summary::{Bottleneck, Forecast, LimitKind, MetricId, OperationSummary};
 use itertools::Itertools;
 
@@ -147,14 +148,10 @@ fn catch_up(run: &RunDetails) -> Option<String> {
 
 /// Names the topics whose records were delayed while only replicas of other topics were out of sync.
 fn bystanders(run: &RunDetails) -> Option<String> {
-    let topic = |partition: usize| &run.log.layout.partitions[partition].topic;
+    let topic = |partition: PartitionIndex| &run.log.layout.partitions[partition].topic;
     let recovering = BTreeSet::from_iter(
-        run.end_of_load()
-            .catch_up
-            .was_out_of_sync
-            .iter()
-            .positions(|was| *was)
-            .map(topic),
+        PartitionIndex::enumerate(&run.end_of_load().catch_up.was_out_of_sync)
+            .filter_map(|(it, was)| was.then(|| topic(it))),
     );
     let outages = run
         .summary

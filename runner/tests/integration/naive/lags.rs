@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Change, Event, Evidence, Interest, Observer, RecordEvent};
+use isrlab_sim::event::{Change, Event, Evidence, Interest, Observer, PartitionIndex, RecordEvent};
 use isrlab_sim::protocol::{Offset, TermId};
 use isrlab_sim::spec::{ClusterSpec, FaultKind};
 use isrlab_sim::summary::RunSummary;
@@ -129,12 +129,12 @@ impl NaiveLags {
         }
     }
 
-    fn partition(&mut self, index: usize) -> &mut Partition {
+    fn partition(&mut self, index: PartitionIndex) -> &mut Partition {
         self.partitions[index].has_changed = true;
         &mut self.partitions[index]
     }
 
-    fn log(&mut self, partition: usize, broker: i32) -> &mut Vec<usize> {
+    fn log(&mut self, partition: PartitionIndex, broker: i32) -> &mut Vec<usize> {
         self.partition(partition).logs.entry(broker).or_default()
     }
 
@@ -146,13 +146,13 @@ impl NaiveLags {
                     self.terms.push(span.term);
                 }
                 let term = self.terms.iter().position(|&it| it == span.term).unwrap();
-                self.log(replica.partition as usize, replica.broker)
+                self.log(replica.partition, replica.broker)
                     .resize(span.end as usize, term);
             }
             RecordEvent::HighWatermark {
                 replica, offset, ..
             } => {
-                self.partition(replica.partition as usize)
+                self.partition(replica.partition)
                     .high_watermarks
                     .insert(replica.broker, offset);
             }
@@ -161,11 +161,11 @@ impl NaiveLags {
                 partition,
                 span,
             } => {
-                let positions = &mut self.partition(partition as usize).positions;
+                let positions = &mut self.partition(partition).positions;
                 positions.entry(consumer).and_modify(|it| *it = span.end);
             }
             RecordEvent::Expired { partition, span } => {
-                let partition = self.partition(partition as usize);
+                let partition = self.partition(partition);
                 partition.deleted = partition.deleted.max(span.end);
             }
             _ => {}

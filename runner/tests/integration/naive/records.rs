@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
-    Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, RecordEvent, Replica, Span,
-    Stream,
+    Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex, RecordEvent,
+    Replica, Span, Stream,
 };
 use isrlab_sim::history::*;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
@@ -14,17 +14,17 @@ use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
 /// Producer, partition, and the number of the record.
-type RecordId = (u32, u32, u64);
+type RecordId = (u32, PartitionIndex, u64);
 /// Partition, term and offset.
-type Position = (u32, TermId, Offset);
+type Position = (PartitionIndex, TermId, Offset);
 
 #[derive(Default)]
 pub(crate) struct NaiveChecker {
     /// By producer.
     acks: Vec<Acks>,
     /// When each record was offered, by producer and partition.
-    offered: BTreeMap<(u32, u32), Vec<SimTime>>,
-    blocked: BTreeMap<(u32, u32), VecDeque<SimTime>>,
+    offered: BTreeMap<(u32, PartitionIndex), Vec<SimTime>>,
+    blocked: BTreeMap<(u32, PartitionIndex), VecDeque<SimTime>>,
     acknowledged: BTreeSet<RecordId>,
     failed: BTreeSet<RecordId>,
     discarded: BTreeSet<RecordId>,
@@ -45,7 +45,7 @@ pub(crate) struct NaiveChecker {
     /// Every position at which a leader appended the record.
     copies: BTreeMap<RecordId, Vec<Position>>,
     /// By partition and broker.
-    logs: BTreeMap<(u32, i32), Vec<Position>>,
+    logs: BTreeMap<(PartitionIndex, i32), Vec<Position>>,
     elected: Vec<i32>,
     /// Broker, epoch, and its log when it resigned.
     latest: Vec<(i32, i32, Option<Vec<Position>>)>,
@@ -59,15 +59,12 @@ fn ids(batch: Batch) -> impl Iterator<Item = RecordId> {
         .map(move |at| (batch.stream.producer, batch.stream.partition, at))
 }
 
-fn positions(partition: u32, span: Span) -> impl Iterator<Item = Position> {
+fn positions(partition: PartitionIndex, span: Span) -> impl Iterator<Item = Position> {
     (span.start..span.end).map(move |offset| (partition, span.term, offset))
 }
 
-fn replica(partition: usize, broker: i32) -> Replica {
-    Replica {
-        partition: partition as u32,
-        broker,
-    }
+fn replica(partition: PartitionIndex, broker: i32) -> Replica {
+    Replica { partition, broker }
 }
 
 impl NaiveChecker {
@@ -118,7 +115,7 @@ impl NaiveChecker {
             waits
                 .iter()
                 .filter(|it| it.3 - it.2 > spec.outage_threshold + linger(it.0))
-                .map(|it| (it.1 as usize, it.2, it.3)),
+                .map(|it| (it.1, it.2, it.3)),
         );
         let expected = RecordCounts {
             offered: (waiting.len() + self.completed.len()) as u64 + self.refused,
@@ -206,7 +203,7 @@ impl NaiveChecker {
     }
 
     fn lead(&mut self, at: SimTime, replica: Replica, epoch: i32) {
-        let latest = &mut self.latest[replica.partition as usize];
+        let latest = &mut self.latest[replica.partition];
         if epoch >= latest.1 {
             *latest = (replica.broker, epoch, None);
         }
@@ -240,7 +237,7 @@ impl NaiveChecker {
     /// Marks the uncommitted records as lost that were appended, but that the latest leader lacks.
     fn find_lost(&mut self, at: SimTime, candidates: impl IntoIterator<Item = RecordId>) {
         for id in candidates {
-            let (leader, _, resigned) = &self.latest[id.1 as usize];
+            let (leader, _, resigned) = &self.latest[id.1];
             let log = resigned.as_ref().or(self.logs.get(&(id.1, *leader)));
             let has = |copy: &Position| log.and_then(|it| it.get(copy.2 as usize)) == Some(copy);
             if self.copies.get(&id).is_some_and(|it| !it.iter().any(has))
@@ -252,7 +249,7 @@ impl NaiveChecker {
     }
 
     /// Returns the producer, the partition, the start and the end of the wait of each valid record.
-    pub(crate) fn waits(&self, end: SimTime) -> Vec<(u32, u32, SimTime, SimTime)> {
+    pub(crate) fn waits(&self, end: SimTime) -> Vec<(u32, PartitionIndex, SimTime, SimTime)> {
         let mut waits = Vec::new();
         for key @ &(producer, partition) in
             BTreeSet::from_iter(self.offered.keys().chain(self.blocked.keys()))
@@ -309,7 +306,7 @@ impl NaiveChecker {
         // Records that retention deleted are not lost.
         let mut surviving = self.expired.clone();
         for (partition, (&elected, (latest, _, resigned))) in
-            (0..).zip(self.elected.iter().zip(&self.latest))
+            PartitionIndex::enumerate(self.elected.iter().zip(&self.latest))
         {
             surviving.extend(self.logs.get(&(partition, elected)).into_iter().flatten());
             let before = resigned

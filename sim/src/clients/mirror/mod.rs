@@ -133,7 +133,7 @@ impl MirrorTask {
                     ids.zip(copies())
                         .map(|(id, it)| MirrorPartition::new(id, &spec, it)),
                 ),
-                by_target: copies().map(|it| it.1.partition).zip(0..).collect(),
+                by_target: copies().map(|it| it.1.partition.0).zip(0..).collect(),
                 retry_at: SimTime::ZERO,
                 client: Node::Client(
                     cluster.consumers[(spec.consumer + number) as usize]

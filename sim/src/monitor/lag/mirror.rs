@@ -253,7 +253,7 @@ impl MirrorRecord {
         let end_at_read = (state.leo.filter(|_| reports.inputs.is_some()))
             .map(|leo| leo.offset + Offset::from(rule == LagRule::LastPolled));
         LagSample {
-            partition: Some(self.source.index()),
+            partition: Some(self.source),
             is_total: false,
             actor,
             rule: rule.name(),

@@ -433,7 +433,7 @@ impl Monitor {
                     .iter()
                     .any(|it| matches!(it, Reader::Mirror(_)))
             {
-                summary.unread.insert(partition.index(), end);
+                summary.unread.insert(partition, end);
             }
         }
     }

@@ -162,7 +162,7 @@ impl ShareRecord {
         let age = |read: Option<SimTime>| read.map(|read| (at - read).into());
         let leader = state.leader;
         LagSample {
-            partition: Some(self.partition.index()),
+            partition: Some(self.partition),
             is_total: false,
             actor,
             rule: SHARE_RULE,

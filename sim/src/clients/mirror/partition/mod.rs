@@ -189,7 +189,7 @@ impl MirrorPartition {
             let records = self
                 .gaps
                 .records_in(offsets.start - self.base..end - self.base);
-            let (target, bytes) = (self.stream.partition, self.record_bytes.unwrap_or(bytes));
+            let (target, bytes) = (self.stream.partition.0, self.record_bytes.unwrap_or(bytes));
             clients
                 .producer
                 .send(target, records as u32, bytes, &mut clients.cx);
@@ -250,7 +250,7 @@ impl MirrorPartition {
         clients
             .consumer
             .seek(self.source, self.base + self.task.position());
-        self.next_record = clients.producer.records_accepted(self.stream.partition);
+        self.next_record = clients.producer.records_accepted(self.stream.partition.0);
         self.replaced.clear();
         self.emit(MirrorEvent::Stopped, clients);
         self.has_ended = is_final;

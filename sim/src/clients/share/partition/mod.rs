@@ -212,7 +212,7 @@ impl Partition {
         let event = Event::Share {
             kind,
             actor: &self.spec.name,
-            partition: self.index.index(),
+            partition: self.index,
             member,
             offsets,
         };
