@@ -1,7 +1,12 @@
 //! Threads, interrupts and progress.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+
+use rayon::prelude::*;
+use rayon::{ThreadBuilder, ThreadPoolBuilder};
 
 use crate::RunError;
 
@@ -59,41 +64,30 @@ pub fn parallel<T: Send>(
     count: usize,
     task: impl Fn(usize) -> Result<Option<T>, RunError> + Sync,
 ) -> Result<Vec<T>, RunError> {
-    let next = AtomicUsize::new(0);
-    let work = || {
-        let mut done = Vec::new();
-        loop {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            match if index < count { task(index) } else { Ok(None) } {
-                Ok(Some(result)) => done.push((index, result)),
-                end => {
-                    next.store(count, Ordering::Relaxed);
-                    return (done, (index, end.err()));
-                }
-            }
+    // The tasks without a result, with their errors.
+    let ends = Mutex::new(BTreeMap::new());
+    let ends = || ends.lock().expect("no task runs under the lock");
+    let indices = (0..count).take_while(|_| ends().is_empty());
+    let run = |index| match task(index) {
+        Ok(Some(result)) => Some((index, result)),
+        end => {
+            ends().insert(index, end.err());
+            None
         }
     };
-    let (done, mut ends): (Vec<_>, Vec<_>) = match threads.min(count).min(THREADS_MAX) {
-        0 | 1 => [work()].into_iter().unzip(),
-        threads => std::thread::scope(|scope| {
-            let handles = Vec::from_iter((0..threads).map(|_| scope.spawn(work)));
-            handles
-                .into_iter()
-                .map(|it| {
-                    it.join()
-                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-                })
-                .unzip()
-        }),
+    let mut done: Vec<_> = match threads.min(count).min(THREADS_MAX) {
+        0 | 1 => indices.filter_map(run).collect(),
+        // Unlike a split range, `par_bridge` starts the tasks in order. So an early end discards few results.
+        threads => ThreadPoolBuilder::new()
+            .num_threads(threads)
+            .build_scoped(ThreadBuilder::run, |pool| {
+                pool.install(|| indices.par_bridge().filter_map(run).collect())
+            })
+            .expect("the system can start threads"),
     };
-    ends.sort_by_key(|(index, _)| *index);
-    let mut done = Vec::from_iter(
-        done.into_iter()
-            .flatten()
-            .filter(|(index, _)| *index < ends[0].0),
-    );
     done.sort_by_key(|(index, _)| *index);
-    match ends.into_iter().find_map(|(_, error)| error) {
+    done.truncate(*ends().keys().next().unwrap_or(&count));
+    match ends().values_mut().find_map(Option::take) {
         Some(error) => Err(error),
         None => Ok(done.into_iter().map(|(_, result)| result).collect()),
     }

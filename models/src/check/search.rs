@@ -1,6 +1,5 @@
 //! Runs the searches of a check, with its limits and progress.
 
-use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
@@ -55,7 +54,7 @@ impl<'a> Search<'a> {
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
     ///
     /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
-    pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
+    pub(crate) fn in_parallel<T: Sync, R: Send>(
         &mut self,
         items: &[T],
         search: impl Fn(&T, &Limits, &AtomicU64) -> R + Sync,
@@ -107,47 +106,38 @@ impl<'a> Search<'a> {
     }
 
     /// Calls `search` with each of `indices`, and reports progress until all calls have returned.
-    fn on_threads<R: Send + Sync>(
+    fn on_threads<R: Send>(
         &mut self,
         threads: usize,
         indices: &[usize],
         search: &(dyn Fn(usize, &AtomicU64) -> R + Sync),
     ) -> Vec<R> {
-        let slots = Vec::from_iter(
-            indices
-                .iter()
-                .map(|&index| (index, AtomicU64::new(0), OnceLock::new())),
-        );
-        let next = AtomicUsize::new(0);
-        let work = || {
-            while let Some((index, states, result)) = slots.get(next.fetch_add(1, Relaxed)) {
-                result.get_or_init(|| search(*index, states));
-            }
+        let states = Vec::from_iter(indices.iter().map(|_| AtomicU64::new(0)));
+        let finished = AtomicUsize::new(0);
+        let task = |number: usize| {
+            let result = search(indices[number], &states[number]);
+            finished.fetch_add(1, Relaxed);
+            Ok(Some(result))
         };
         let started = Instant::now();
         let progress = || Progress {
-            finished: slots.iter().filter_map(|(.., result)| result.get()).count(),
-            searches: slots.len(),
-            states: slots
-                .iter()
-                .map(|(_, states, _)| states.load(Relaxed))
-                .sum(),
+            finished: finished.load(Relaxed),
+            searches: indices.len(),
+            states: states.iter().map(|it| it.load(Relaxed)).sum(),
             elapsed: started.elapsed(),
         };
-        std::thread::scope(|scope| {
-            let workers = Vec::from_iter((0..threads).map(|_| scope.spawn(work)));
-            while workers.iter().any(|worker| !worker.is_finished()) {
+        let results = std::thread::scope(|scope| {
+            let pool = scope.spawn(|| isrlab_runner::parallel(threads, indices.len(), task));
+            while !pool.is_finished() {
                 std::thread::sleep(Duration::from_millis(10));
                 let progress = progress();
                 if progress.finished < progress.searches {
                     (self.on_progress)(progress);
                 }
             }
+            pool.join().expect("no search panics")
         });
         (self.on_progress)(progress());
-        slots
-            .into_iter()
-            .filter_map(|(.., result)| result.into_inner())
-            .collect()
+        results.expect("no task returns an error")
     }
 }
