@@ -1,6 +1,6 @@
 //! Progress: a bar on a terminal, lines elsewhere, and nothing for short runs.
 
-use std::sync::Mutex;
+use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -11,11 +11,17 @@ const BAR_DELAY: Duration = Duration::from_secs(1);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a line is written without a terminal, as in the log of a CI system.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
+/// More runs or more virtual time than this are long work. Wall time would make any work long on a busy machine.
+const SHORT_RUNS_MAX: usize = 20;
+const SHORT_VIRTUAL_NS_MAX: u64 = 3_600 * 1_000_000_000;
 
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
 pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
     let display = Display::new(is_shown, "{bar:30} {msg}");
     let progress = &|progress: &Progress| {
+        if progress.runs > SHORT_RUNS_MAX || progress.virtual_ns > SHORT_VIRTUAL_NS_MAX {
+            display.suggest_release_build();
+        }
         display.update(|elapsed| {
             let (done, message) = describe(progress, elapsed);
             display.bar.set_position((done * 100.0) as u64);
@@ -37,6 +43,7 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
 
 /// Shows one line of progress. Dropping it clears the line from a terminal.
 pub(crate) struct Display {
+    is_shown: bool,
     bar: ProgressBar,
     interval: Duration,
     /// The time of the next update, from the start.
@@ -54,15 +61,21 @@ impl Display {
             true if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() => BAR_DELAY,
             true => LINE_INTERVAL,
         };
-        let due = if is_shown {
-            interval.max(BAR_DELAY)
-        } else {
-            Duration::MAX
-        };
         Display {
+            is_shown,
             bar,
             interval,
-            due: Mutex::new(due),
+            due: Mutex::new(interval.max(BAR_DELAY)),
+        }
+    }
+
+    /// Explains why long work is slow in a debug build. A process prints this only once.
+    pub(crate) fn suggest_release_build(&self) {
+        static ONCE: Once = Once::new();
+        if self.is_shown && !isrlab_sim::IS_OPTIMISED {
+            let note =
+                "note: this is a debug build; `cargo run --release` is about ten times as fast";
+            ONCE.call_once(|| self.suspend(|| crate::output::note(note)));
         }
     }
 
@@ -78,7 +91,7 @@ impl Display {
             return;
         };
         let elapsed = self.bar.elapsed();
-        if elapsed >= *due {
+        if self.is_shown && elapsed >= *due {
             *due = elapsed + self.interval;
             if self.bar.is_hidden() {
                 crate::output::note(&line(elapsed))

@@ -30,3 +30,6 @@ mod world;
 pub use isrlab_protocol::{self as protocol, properties};
 pub use simulation::{SelfCheckFailure, Simulation};
 pub use world::{Overload, RunEnd, RunOptions};
+
+/// Whether this crate was compiled with optimisations. Without them, runs take about ten times as long.
+pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0");

@@ -46,6 +46,10 @@ fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
             elapsed,
         } = progress;
         let seconds = elapsed.as_secs_f64();
+        // The size of a search is unknown until it ends, so its time shows that it is long.
+        if seconds >= 2.0 {
+            display.suggest_release_build();
+        }
         let line = last.insert(format!(
             "{finished} of {searches} searches: {}{states} states, {seconds:.2} s, {:.0} states/s",
             if finished == searches { "ended, " } else { "" },
