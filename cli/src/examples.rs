@@ -24,11 +24,11 @@ pub(crate) const FOUND: &str = ".found.toml";
 pub(crate) fn save(
     results: &mut Results,
     folder: &mut Folder,
-
+    shrinks: bool,
     note: &(dyn Fn(&str) + Sync),
 ) -> Result<(), RunError> {
     let plan = &results.plan;
-    let shrinks = !plan.no_shrink && results.is_complete();
+    let shrinks = shrinks && results.is_complete();
     let Some(examples) = results.search.as_mut().map(|search| &mut search.examples) else {
         return Ok(());
     };

@@ -1,27 +1,22 @@
-//! The one path of `replay`, `sweep` and `fuzz`: do the runs of a plan, write its folder, and report its checks.
+//! The options and steps that `replay`, `sweep` and `fuzz` share: claim a folder, open its parts, and report the results.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
-use std::sync::Mutex;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
-use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, RunTables, write_checks};
-use isrlab_reports::{document, figure, human};
-use isrlab_runner::folder::{CommandKind, Folder, Manifest, REPORT_FILE};
-use isrlab_runner::{
-    Cell, Control, ExitCode, Parts, Plan, Results, RunError, Sampling, Seeds, dask, parallel,
-    run_unobserved,
-};
+use isrlab_reports::document::Document;
+use isrlab_reports::figure::{self, Figure};
+use isrlab_reports::human;
+use isrlab_reports::run_log::Details;
+use isrlab_reports::table::{Identity, write_checks};
+use isrlab_runner::folder::{Folder, Manifest, REPORT_FILE};
+use isrlab_runner::{Control, ExitCode, Finished, Parts, Plan, Results, RunError, Seeds, dask};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{NoObserver, Observer, Tee};
 use serde_json::json;
+use tempfile::TempDir;
 
 use crate::args::{GateArgs, OutputOptions};
-use crate::progress::with_progress;
-use crate::scenario::{ScenarioArgs, default_folder, print_notes};
+use crate::scenario::{ScenarioArgs, default_folder};
 use crate::{examples, interrupt, output, paths};
 
 // A doc comment would become the description of each command.
@@ -49,18 +44,18 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "N")]
     threads: Option<NonZeroUsize>,
     #[command(flatten)]
-    output: OutputOptions,
+    pub output: OutputOptions,
 }
 
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Args)]
 #[command(next_help_heading = "On a cluster")]
 pub(crate) struct Remote {
     /// Run on a cluster; the files are the same as on one machine
     #[arg(long, value_name = "ENGINE", value_parser = ["dask"])]
-    on: Option<String>,
+    pub on: Option<String>,
     /// Address of the Dask scheduler, such as tcp://head:8786 [default: start a local worker for each of --threads]
     #[arg(long, value_name = "ADDRESS", requires = "on")]
-    scheduler: Option<String>,
+    pub scheduler: Option<String>,
 }
 
 impl RunOptions {
@@ -80,53 +75,23 @@ impl RunOptions {
         }
     }
 
-    pub(crate) fn execute(&self, plan: &Plan, remote: &Remote) -> Result<ExitCode, RunError> {
-        if remote.on.is_some() && plan.budget.is_some() {
-            return Err(RunError::refused(
-                "--on needs --seeds, because a budget cannot be split between machines",
-            ));
-        }
-        print_notes(&plan.scenario, &plan.axes);
-        let (mut results, details, mut folder) = with_progress(!self.output.quiet, |control| {
-            plan.check(control)?;
-            let mut folder = self.claim_folder(plan)?;
-            self.run(plan, remote, folder.as_mut(), control)
-                .map(|(results, details)| (results, details, folder))
-        })?;
-        let mut figures = Vec::new();
-        if let Some(folder) = &mut folder {
-            examples::save(&mut results, folder, &|line| self.output.note(line))?;
-            write_checks(folder, &results)?;
-            figures = figure::figures(&results, &details);
-            for (name, svg) in figures.iter().map(figure::Figure::svg_file) {
-                folder.write(&name, svg.as_bytes())?;
-            }
-            folder.add(REPORT_FILE)?;
-        }
-        let document = document::runs(&results, &details, &figures, folder.as_ref());
-        if let Some(folder) = &mut folder {
-            folder.write(REPORT_FILE, document.page().as_bytes())?;
-            folder.write("plan.json", results.plan.to_json().as_bytes())?;
-            if results.is_complete() && !interrupt::is_caught() {
-                folder.manifest.command = results.plan.command();
-                folder.finish(results.outcome().exit_code())?;
-            }
-        }
-        let data = json!({ "event_limit_reached_ns": details.cut_at() });
-        Ok(self
-            .output
-            .report_runs(document, results, folder.as_ref(), data))
-    }
-
-    fn claim_folder(&self, plan: &Plan) -> Result<Option<Folder>, RunError> {
+    /// Claims `--out`, or else the scenario's default folder with `suffix`; `None` with `--no-files`.
+    /// `is_repeatable` says whether `command` always gives the same results.
+    pub(crate) fn claim_folder(
+        &self,
+        plan: &Plan,
+        command: String,
+        suffix: &str,
+        is_repeatable: bool,
+    ) -> Result<Option<Folder>, RunError> {
         if self.no_files {
             return Ok(None);
         }
-        let manifest = Manifest::of(plan);
+        let manifest = Manifest::of(plan, command);
         // A new search may not find the examples of a finished one again.
         let has_examples = |path: &PathBuf| {
             Manifest::find(path).ok().flatten().is_some_and(|earlier| {
-                let is_same = earlier.plan_sha256 == manifest.plan_sha256 && plan.budget.is_none();
+                let is_same = earlier.plan_sha256 == manifest.plan_sha256 && is_repeatable;
                 !self.force
                     && !is_same
                     && earlier.exit_code.is_some()
@@ -136,18 +101,9 @@ impl RunOptions {
                         .any(|file| file.ends_with(examples::FOUND))
             })
         };
-        let mut default = default_folder(&plan.scenario).display().to_string();
-        if plan.kind != CommandKind::Replay {
-            default += &format!("-{}", plan.kind.name());
-        }
-        let mut defaults = (1..).map(|number| {
-            if number == 1 {
-                default.clone()
-            } else {
-                format!("{default}-{number}")
-            }
-            .into()
-        });
+        let default = format!("{}{suffix}", default_folder(&plan.scenario).display());
+        let numbered = (2..).map(|number| format!("{default}-{number}").into());
+        let mut defaults = std::iter::once(PathBuf::from(&default)).chain(numbered);
         let path = self
             .out
             .clone()
@@ -163,117 +119,63 @@ impl RunOptions {
         Folder::claim(&path, manifest, self.force || self.out.is_none()).map(Some)
     }
 
-    /// Does the missing runs, and writes the tables of all.
-    fn run(
+    /// Like [`Parts::open`], with a note if an earlier command has finished runs.
+    pub(crate) fn open_parts<'a, F: Finished>(
         &self,
-        plan: &Plan,
-        remote: &Remote,
-        folder: Option<&mut Folder>,
-        control: Control<'_>,
-    ) -> Result<(Results, Details), RunError> {
-        let temporary;
-        let path = match &folder {
-            Some(folder) => folder.parts()?,
-            None => {
-                temporary = tempfile::tempdir().map_err(|source| {
-                    RunError::io("create a folder in", &std::env::temp_dir(), source)
-                })?;
-                temporary.path().to_owned()
-            }
-        };
-        let mut parts = Parts::open(plan, &path, control)?;
+        plan: &'a Plan,
+        path: &'a Path,
+        control: Control<'a>,
+    ) -> Result<Parts<'a, F>, RunError> {
+        let parts = Parts::open(plan, path, control)?;
         if parts.runs_resumed > 0 {
-            self.output.note(&format!(
-                "note: continuing after {}",
-                human::counted(parts.runs_resumed, "finished run")
-            ));
+            let runs = human::counted(parts.runs_resumed, "finished run");
+            self.output.note(&format!("note: continuing after {runs}"));
         }
-        let is_replay = plan.kind == CommandKind::Replay;
-        let events = (is_replay && folder.is_some()).then_some(EventFiles { plan, parts: &path });
-        // The first seed is often the only one. Its details are kept, so that it need not run again.
-        let kept = Mutex::new(BTreeMap::new());
-        let kept = || kept.lock().expect("no thread has panicked");
-        let drawn_log = |cell: &Cell| {
-            RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len())
-        };
-        if remote.on.is_some() {
-            dask::run(&parts, remote.scheduler.as_deref())?;
-        } else if is_replay {
-            parts.run(&|cell, seed, keep_going| {
-                let is_kept = seed == plan.seeds.first;
-                let log = if is_kept {
-                    drawn_log(cell)
-                } else {
-                    RunLog::new(cell.layout.clone())
-                };
-                let run = observe(cell, seed, events.as_ref(), log, keep_going)?;
-                let record = run.as_ref().map(|run| run.record.clone());
-                kept().extend(
-                    run.filter(|_| is_kept)
-                        .map(|run| ((cell.number, seed), run)),
-                );
-                Ok(record)
-            })?;
-        } else {
-            parts.run(&run_unobserved)?;
-        }
-        let folder = folder.filter(|_| plan.kind != CommandKind::Fuzz);
-        let mut tables = folder
-            .map(|folder| RunTables::create(folder, plan, events.as_ref()))
-            .transpose()?;
-        let results =
-            parts.results(|record| tables.as_mut().map_or(Ok(()), |tables| tables.add(record)))?;
-        tables.map_or(Ok(()), RunTables::commit)?;
-        let Some(seed) = results
-            .worst_cell()
-            .filter(|_| is_replay && results.is_complete())
-            .map(|cell| cell.worst_seed)
-        else {
-            return Ok((results, Details::default()));
-        };
-        let runs = parallel(plan.threads, plan.cells(), |cell| {
-            let first = kept().remove(&(cell, seed));
-            // Only a violation has a story, so its run is repeated with more detail.
-            let has_story = results
-                .checks
-                .iter()
-                .any(|it| it.cell == Some(cell) && it.check.violation.is_some());
-            if first.is_some() && !has_story {
-                return Ok(first);
+        Ok(parts)
+    }
+
+    /// Writes the checks, the figures and the page, finishes the folder, and prints the document.
+    pub(crate) fn report(
+        &self,
+        mut folder: Option<Folder>,
+        identity: Identity<'_>,
+        results: Results,
+        details: &Details,
+        document: impl FnOnce(&Results, &[Figure], Option<&Folder>) -> Document,
+    ) -> Result<ExitCode, output::Error> {
+        let mut figures = Vec::new();
+        if let Some(folder) = &mut folder {
+            write_checks(folder, identity, &results)?;
+            figures = figure::figures(&results, details);
+            for (name, svg) in figures.iter().map(Figure::svg_file) {
+                folder.write(&name, svg.as_bytes())?;
             }
-            drop(first);
-            let cell = plan.prepare(cell)?;
-            let log = drawn_log(&cell);
-            let log = if has_story { log.with_writes() } else { log };
-            observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
-        })?;
-        Ok((results, Details { runs }))
+            folder.add(REPORT_FILE)?;
+        }
+        let document = document(&results, &figures, folder.as_ref());
+        if let Some(folder) = &mut folder {
+            folder.write(REPORT_FILE, document.page().as_bytes())?;
+            folder.write("plan.json", results.plan.to_json().as_bytes())?;
+            if results.is_complete() && !interrupt::is_caught() {
+                folder.manifest.command.clone_from(&results.command);
+                folder.finish(results.outcome().exit_code())?;
+            }
+        }
+        let data = json!({ "event_limit_reached_ns": details.cut_at() });
+        Ok(self
+            .output
+            .report_runs(document, results, folder.as_ref(), data))
     }
 }
 
-/// Does one run of a replay; `None` after an interrupt.
-fn observe(
-    cell: &Cell,
-    seed: u64,
-    files: Option<&EventFiles<'_>>,
-    mut log: RunLog,
-    keep_going: &mut dyn FnMut(SimTime) -> bool,
-) -> Result<Option<RunDetails>, RunError> {
-    let run = |rows: &mut dyn Observer, has_failed: &dyn Fn() -> bool| {
-        let keep_going = &mut |now| !has_failed() && keep_going(now);
-        let run = isrlab_runner::run(
-            cell,
-            seed,
-            Sampling::Always,
-            &mut Tee::new(&mut log, rows),
-            keep_going,
-        )?;
-        Ok(run.map(|run| RunDetails::new(cell, run, log)))
-    };
-    match files {
-        Some(files) => files.write(cell, seed, run),
-        None => run(&mut NoObserver, &|| false),
+/// Returns the path for the parts. Without a `folder`, it exists until the second value is dropped.
+pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<TempDir>), RunError> {
+    if let Some(folder) = folder {
+        return Ok((folder.parts()?, None));
     }
+    let temporary = tempfile::tempdir()
+        .map_err(|source| RunError::io("create a folder in", &std::env::temp_dir(), source))?;
+    Ok((temporary.path().to_owned(), Some(temporary)))
 }
 
 /// `isrlab worker` reads a plan and a part, one line each, and prints the continued part.
@@ -291,7 +193,7 @@ pub(crate) fn worker() -> Result<ExitCode, RunError> {
         std::process::exit(ExitCode::Inconclusive as i32)
     });
     Ok(output::result(
-        &(isrlab_runner::work(&plan, &part)? + "\n"),
+        &(dask::work(&plan, &part)? + "\n"),
         ExitCode::Held,
     ))
 }

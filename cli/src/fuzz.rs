@@ -3,16 +3,20 @@
 use std::time::Duration;
 
 use clap::Args;
-use isrlab_runner::folder::CommandKind;
-use isrlab_runner::fuzz::random_cluster;
-use isrlab_runner::{ExitCode, Plan};
+use isrlab_reports::document;
+use isrlab_reports::run_log::Details;
+use isrlab_reports::table::Identity;
+use isrlab_runner::fuzz::{Fuzzer, random_cluster};
+use isrlab_runner::{Control, ExitCode, Progress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 
-use crate::execute::{Remote, RunOptions};
+use crate::execute::{Remote, RunOptions, parts_path};
 use crate::output::Error;
-use crate::scenario::apply;
+use crate::progress::with_progress;
+use crate::scenario::{apply, print_notes};
+use crate::{examples, interrupt};
 
 #[derive(Debug, Args)]
 #[command(
@@ -38,7 +42,7 @@ pub(crate) struct FuzzArgs {
     remote: Remote,
 }
 
-pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
+fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
     let mut input = args.run.input.clone();
     if args.all_profiles {
         input.profile = Vec::from_iter(Profile::all().map(|profile| profile.name().to_owned()));
@@ -47,13 +51,38 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         Some(_) => input.load(ByDefault::Rules)?,
         None => apply(random_cluster(), &input, ByDefault::Rules)?,
     };
-    let mut plan = Plan {
-        kind: CommandKind::Fuzz,
-        no_shrink: args.no_shrink,
-        ..args.run.plan(scenario, args.seeds.unwrap_or(1))
-    };
-    if args.seeds.is_none() {
-        plan.set_budget(Duration::from_millis(args.budget.as_millis()));
+    if args.remote.on.is_some() && args.seeds.is_none() {
+        let reason = "--on needs --seeds, because a budget cannot be split between machines";
+        return Err(RunError::refused(reason).into());
     }
-    Ok(args.run.execute(&plan, &args.remote)?)
+    let plan = args.run.plan(scenario, args.seeds.unwrap_or(1));
+    let budget = Duration::from_millis(args.budget.as_millis());
+    let budget = args.seeds.is_none().then_some(budget);
+    Ok(Fuzzer::new(plan, budget, !args.no_shrink))
+}
+
+pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
+    let fuzzer = fuzzer(args)?;
+    let (run, plan, budget) = (&args.run, &fuzzer.plan, fuzzer.budget);
+    print_notes(&plan.scenario, &[]);
+    fuzzer.check(Control::without_progress(&interrupt::catch()))?;
+    let mut folder = run.claim_folder(plan, fuzzer.command(), "-fuzz", budget.is_none())?;
+    let mut results = with_progress(!run.output.quiet, |Control { stop, progress }| {
+        let progress = &|it: &Progress| progress(&Progress { budget, ..*it });
+        let (path, _temporary) = parts_path(folder.as_ref())?;
+        let parts = run.open_parts(plan, &path, Control { stop, progress })?;
+        if args.remote.on.is_none() {
+            return fuzzer.run(&parts);
+        }
+        dask::run(&parts, args.remote.scheduler.as_deref())?;
+        fuzzer.results(&parts)
+    })?;
+    if let Some(folder) = &mut folder {
+        let note = |line: &str| run.output.note(line);
+        examples::save(&mut results, folder, fuzzer.shrinks, &note)?;
+    }
+    let (identity, details) = (Identity::by_profile(plan), Details::default());
+    run.report(folder, identity, results, &details, |results, _, folder| {
+        document::search(results, folder)
+    })
 }

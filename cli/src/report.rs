@@ -34,7 +34,6 @@ impl OutputOptions {
             let command = json!({
                 "scenario": results.plan.scenario.name(),
                 "version": isrlab_runner::VERSION,
-                "command": results.plan.command(),
                 "folder": folder.map(|it| it.path().display().to_string()),
             });
             for mut fields in [json!(results), command, extra] {

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_kafka::logs::Period;
-use isrlab_reports::table::{RunTables, logs_tables, write_checks};
+use isrlab_reports::table::{Identity, RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
-use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord};
+use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord, options};
 use isrlab_scenarios::{ByDefault, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
 use isrlab_validation::{self as real, Build, Kafka, Monitor, Phase, RealRun, Trigger};
@@ -82,15 +82,15 @@ impl ReproduceArgs {
         plan.kind = CommandKind::Reproduce;
         plan.seeds.count = self.repeat;
         plan.strict = self.strict;
-        let options = &mut plan.real_options;
-        options.push(("--kafka", self.kafka.clone()));
-        for path in &self.classpath {
-            options.push(("--classpath", path.display().to_string()));
-        }
-        if self.repeat > 1 {
-            options.push(("--repeat", self.repeat.to_string()));
-        }
         Ok((plan, build))
+    }
+
+    fn command(&self, plan: &Plan) -> String {
+        plan.command(&[
+            options("--kafka", [&self.kafka]),
+            options("--classpath", self.classpath.iter().map(|it| it.display())),
+            options("--repeat", (self.repeat > 1).then_some(self.repeat)),
+        ])
     }
 
     /// The default folder names the build, so that a run with a patch keeps the logs of the run without it.
@@ -100,8 +100,8 @@ impl ReproduceArgs {
         default.push(format!("-{}{patched}", real.kafka));
         let path = self.out.clone().unwrap_or(default.into());
         paths::check_output(&path)?;
-        let mut folder =
-            Folder::claim(&path, Manifest::of(plan), self.force || self.out.is_none())?;
+        let manifest = Manifest::of(plan, self.command(plan));
+        let mut folder = Folder::claim(&path, manifest, self.force || self.out.is_none())?;
         let text = plan.scenario.merged_text().map_err(RunError::refused)?;
         folder.write("scenario.toml", text.as_bytes())?;
         Ok(folder)
@@ -115,7 +115,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     for note in &staged.notes {
         args.output.note(&format!("note: {note}"));
     }
-    let cell = plan.prepare(0)?;
+    let cell = plan.prepare(0)?.without_excuses();
     let trigger = Trigger::new(&cell, interrupt::is_caught)?;
     let progress = &progress(&args.output, &plan);
     // This can refuse the command, so it comes before an earlier result is removed.
@@ -205,14 +205,14 @@ fn repeat(
         real.outcomes.push(outcome);
         records.push(record);
     }
-    let mut tables = RunTables::create(folder, plan, None)?;
-    let records = records.into_iter().map(|it| tables.add(&it).map(|()| it));
-    let mut results = Results::of(plan, records)?;
+    let mut tables = RunTables::create(folder, Identity::by_profile(plan), None)?;
+    let records = records.into_iter().map(|it| tables.add(it));
+    let mut results = Results::of_real(plan, args.command(plan), records)?;
     if let Some(number) = failed_run {
         results.explain_missing_runs(&format!("the harness failed in run {number}"));
     }
     tables.commit()?;
-    write_checks(folder, &results)?;
+    write_checks(folder, Identity::by_profile(plan), &results)?;
     Ok((results, worst))
 }
 

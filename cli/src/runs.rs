@@ -1,11 +1,26 @@
 //! `isrlab replay` and `isrlab sweep`. A replay is a sweep that varies no key, and records the events of its runs.
 
-use clap::Args;
-use isrlab_runner::{ExitCode, Plan, Statistic};
-use isrlab_scenarios::ByDefault;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 
-use crate::execute::{Remote, RunOptions};
+use clap::Args;
+use isrlab_reports::document;
+use isrlab_reports::run_log::{Details, RunDetails, RunLog};
+use isrlab_reports::table::{EventFiles, Identity, RunTables};
+use isrlab_runner::folder::Folder;
+use isrlab_runner::{
+    Cell, Control, ExitCode, Parts, Plan, Results, RunError, RunRecord, Sampling, Statistic, dask,
+    parallel, run_unobserved,
+};
+use isrlab_scenarios::ByDefault;
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{NoObserver, Observer, Tee};
+
+use crate::execute::{Remote, RunOptions, parts_path};
+use crate::interrupt;
 use crate::output::Error;
+use crate::progress::with_progress;
+use crate::scenario::print_notes;
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
@@ -41,11 +56,143 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
 }
 
 pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
-    Ok(args.run.execute(&plan(args)?, &Remote::default())?)
+    let (run, plan) = (&args.run, &plan(args)?);
+    print_notes(&plan.scenario, &[]);
+    plan.check(Control::without_progress(&interrupt::catch()))?;
+    let mut folder = run.claim_folder(plan, plan.replay_command(), "", true)?;
+    let (results, details) = with_progress(!run.output.quiet, |control| {
+        run_observed(run, plan, folder.as_mut(), control)
+    })?;
+    let identity = Identity::by_profile(plan);
+    run.report(
+        folder,
+        identity,
+        results,
+        &details,
+        |it, figures, folder| document::replay(it, &details, figures, folder),
+    )
 }
 
 pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
+    let run = &args.replay.run;
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
-    Ok(args.replay.run.execute(&plan, &args.remote)?)
+    print_notes(&plan.scenario, &plan.axes);
+    plan.check(Control::without_progress(&interrupt::catch()))?;
+    let mut folder = run.claim_folder(&plan, plan.sweep_command(), "-sweep", true)?;
+    let identity = Identity::by_cell(&plan);
+    let results = with_progress(!run.output.quiet, |control| {
+        let (path, _temporary) = parts_path(folder.as_ref())?;
+        let parts: Parts<'_> = run.open_parts(&plan, &path, control)?;
+        match args.remote.on {
+            Some(_) => dask::run(&parts, args.remote.scheduler.as_deref())?,
+            None => parts.run(&run_unobserved)?,
+        }
+        let tables = (folder.as_mut()).map(|it| RunTables::create(it, identity, None));
+        tabulate(&parts, tables.transpose()?, |records| {
+            Results::of_sweep(&plan, records)
+        })
+    })?;
+    let details = Details::default();
+    run.report(folder, identity, results, &details, document::sweep)
+}
+
+type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
+
+/// Writes the finished runs to `tables` while `add_up` reads them, so that each part is read once.
+fn tabulate(
+    parts: &Parts<'_>,
+    tables: Option<RunTables<'_>>,
+    add_up: impl FnOnce(Records<'_>) -> Result<Results, RunError>,
+) -> Result<Results, RunError> {
+    let Some(mut tables) = tables else {
+        return add_up(&mut parts.records());
+    };
+    let results = add_up(&mut parts.records().map(|record| tables.add(record?)))?;
+    tables.commit().map(|()| results)
+}
+
+/// Does the missing runs of a replay, and writes the tables of all. The details are those of the worst seed.
+fn run_observed(
+    options: &RunOptions,
+    plan: &Plan,
+    folder: Option<&mut Folder>,
+    control: Control<'_>,
+) -> Result<(Results, Details), RunError> {
+    let (path, _temporary) = parts_path(folder.as_deref())?;
+    let parts: Parts<'_> = options.open_parts(plan, &path, control)?;
+    let identity = Identity::by_profile(plan);
+    let events = folder.is_some().then_some(EventFiles {
+        identity,
+        parts: &path,
+    });
+    // The first seed is often the only one. Its details are kept, so that it need not run again.
+    let kept = Mutex::new(BTreeMap::new());
+    let kept = || kept.lock().expect("no thread has panicked");
+    let drawn_log = |cell: &Cell| {
+        RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len())
+    };
+    parts.run(&|cell, seed, keep_going| {
+        let is_kept = seed == plan.seeds.first;
+        let log = if is_kept {
+            drawn_log(cell)
+        } else {
+            RunLog::new(cell.layout.clone())
+        };
+        let run = observe(cell, seed, events.as_ref(), log, keep_going)?;
+        let record = run.as_ref().map(|run| run.record.clone());
+        kept().extend(
+            run.filter(|_| is_kept)
+                .map(|run| ((cell.number, seed), run)),
+        );
+        Ok(record)
+    })?;
+    let tables = folder.map(|it| RunTables::create(it, identity, events.as_ref()));
+    let results = tabulate(&parts, tables.transpose()?, |it| Results::of(plan, it))?;
+    let seed = match results.worst_cell() {
+        Some(cell) if results.is_complete() => cell.worst_seed,
+        _ => return Ok((results, Details::default())),
+    };
+    let runs = parallel(plan.threads, plan.cells(), |cell| {
+        let first = kept().remove(&(cell, seed));
+        // Only a violation has a story, so its run is repeated with more detail.
+        let has_story = results
+            .checks
+            .iter()
+            .any(|it| it.cell == Some(cell) && it.check.violation.is_some());
+        if first.is_some() && !has_story {
+            return Ok(first);
+        }
+        drop(first);
+        let cell = plan.prepare(cell)?;
+        let log = drawn_log(&cell);
+        let log = if has_story { log.with_writes() } else { log };
+        observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
+    })?;
+    Ok((results, Details { runs }))
+}
+
+/// Does one run of a replay; `None` after an interrupt.
+fn observe(
+    cell: &Cell,
+    seed: u64,
+    files: Option<&EventFiles<'_>>,
+    mut log: RunLog,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<RunDetails>, RunError> {
+    let run = |rows: &mut dyn Observer, has_failed: &dyn Fn() -> bool| {
+        let keep_going = &mut |now| !has_failed() && keep_going(now);
+        let run = isrlab_runner::run(
+            cell,
+            seed,
+            Sampling::Always,
+            &mut Tee::new(&mut log, rows),
+            keep_going,
+        )?;
+        Ok(run.map(|run| RunDetails::new(cell, run, log)))
+    };
+    match files {
+        Some(files) => files.write(cell, seed, run),
+        None => run(&mut NoObserver, &|| false),
+    }
 }

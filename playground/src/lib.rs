@@ -249,7 +249,7 @@ fn run_scenario(
     let details = record(&plan, control)?;
     let results =
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
-    let mut document = document::runs(&results, &details, &[], None);
+    let mut document = document::replay(&results, &details, &[], None);
     // The scenario's summary may not describe the edited text.
     document.verdict.remarks.clear();
     about::add_model_violation(&results, &mut document.verdict);

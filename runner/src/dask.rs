@@ -3,40 +3,45 @@
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::folder::CommandKind;
+use crate::fuzz::Campaign;
 use crate::parts::Part;
-use crate::{Control, Parts, RunError};
+use crate::{Control, Finished, Parts, Plan, RunError, RunRecord};
 
 /// The number of parts that Dask has at the same time. It bounds the memory.
 const SUBMITTED_MAX: usize = 4_096;
+/// A worker starts no run after this time, and returns its part.
+const WORK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A line that the client prints.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Message {
+enum Message<F> {
     /// The client has reached its scheduler.
     Connected(()),
     /// A worker has continued this part.
-    Part(Box<Part>),
+    Part(Part<F>),
     /// The request is invalid, so a retry would fail again.
     Refused(String),
     /// The work ended early. A retry may succeed.
     Failed(String),
 }
 
-/// Does the missing runs on Dask, until an interrupt. The plan must have no budget.
+/// Does the missing runs on Dask, until an interrupt.
 ///
 /// `scheduler` is an address such as `tcp://head:8786`. Without one, it starts a worker for each thread of the plan.
 ///
 /// # Errors
 /// If Dask cannot be reached, or a part keeps failing. The finished runs are saved.
-pub fn run(parts: &Parts<'_>, scheduler: Option<&str>) -> Result<(), RunError> {
-    let mut client = Client::start(scheduler, parts.plan.threads)?;
+pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result<(), RunError> {
+    let mut client = Client::<F>::start(scheduler, parts.plan.threads)?;
     if client.receive(parts.control)?.is_none() {
         // While it connects, it does not notice that its input closes.
         drop(client.child.kill());
@@ -52,13 +57,12 @@ pub fn run(parts: &Parts<'_>, scheduler: Option<&str>) -> Result<(), RunError> {
         } else if submitted > 0
             && let Some(Message::Part(part)) = client.receive(parts.control)?
         {
-            let runs = part
-                .runs_done()
-                .saturating_sub(parts.load(part.number)?.runs_done());
+            let saved = parts.load(part.number)?.finished.count();
+            let runs = part.finished.count().saturating_sub(saved);
             parts.save(&part)?;
-            parts.report(runs, parts.plan.virtual_ns(runs));
+            parts.report(runs, parts.virtual_ns(runs));
             submitted -= 1;
-            *part
+            part
         } else {
             return Ok(());
         };
@@ -69,13 +73,38 @@ pub fn run(parts: &Parts<'_>, scheduler: Option<&str>) -> Result<(), RunError> {
     }
 }
 
-/// The client cancels its tasks and ends when its standard input closes, even if this process is killed.
-struct Client {
-    child: Child,
-    messages: Receiver<Message>,
+/// Continues a part for about 30 s, as a remote worker does. The plan and both parts are JSON.
+///
+/// # Errors
+/// If the input is invalid or of another version, or a cell cannot be simulated.
+pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
+    let plan = Plan::from_json(plan)?;
+    // The command ran in another process, so only its name gives the type of the part.
+    match plan.kind {
+        CommandKind::Fuzz => resume::<Campaign>(&plan, part),
+        _ => resume::<Vec<RunRecord>>(&plan, part),
+    }
 }
 
-impl Client {
+fn resume<F: Finished>(plan: &Plan, part: &str) -> Result<String, RunError> {
+    let stop = AtomicBool::new(false);
+    let parts = Parts::<F>::new(plan, Path::new(""), Control::without_progress(&stop));
+    let mut part = serde_json::from_str::<Part<F>>(part)
+        .ok()
+        .filter(|part| part.number < parts.count())
+        .ok_or_else(|| RunError::refused("the second line is not a part of the plan"))?;
+    let (runs, deadline) = (parts.runs(part.number), Instant::now() + WORK_INTERVAL);
+    part.finished.resume(&parts, runs, deadline)?;
+    Ok(serde_json::to_string(&part).expect("a part is plain data"))
+}
+
+/// The client cancels its tasks and ends when its standard input closes, even if this process is killed.
+struct Client<F> {
+    child: Child,
+    messages: Receiver<Message<F>>,
+}
+
+impl<F: Finished> Client<F> {
     fn start(scheduler: Option<&str>, workers: usize) -> Result<Self, RunError> {
         let program = std::env::current_exe()
             .map_err(|source| RunError::io("find", Path::new("isrlab"), source))?;
@@ -112,7 +141,7 @@ impl Client {
     }
 
     /// Returns `None` after an interrupt.
-    fn receive(&self, control: Control<'_>) -> Result<Option<Message>, RunError> {
+    fn receive(&self, control: Control<'_>) -> Result<Option<Message<F>>, RunError> {
         let failed = |reason: &str| {
             Err(RunError::Incomplete(format!(
                 "{reason}; the same command continues the runs"
@@ -133,7 +162,7 @@ impl Client {
     }
 }
 
-impl Drop for Client {
+impl<F> Drop for Client<F> {
     fn drop(&mut self) {
         // `wait` closes the client's standard input, which makes it exit.
         let _ = self.child.wait();

@@ -104,10 +104,4 @@ impl Gate {
         }
         gaps
     }
-
-    /// Returns its command-line options, each with its value.
-    pub fn options(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let required = self.require.iter().map(|name| ("--require", name.as_str()));
-        required.chain(self.allow.iter().map(|name| ("--allow", name.as_str())))
-    }
 }

@@ -28,6 +28,7 @@ mod settling;
 pub mod shrink;
 mod statistic;
 pub mod stats;
+mod sweep;
 mod unvalidated;
 
 pub use check::{
@@ -41,8 +42,8 @@ pub use finding::Finding;
 pub use gate::Gate;
 pub use headline::{HEADLINES, Harm, Headline};
 pub use isrlab_scenarios::EXPECTATION;
-pub use parts::{Parts, work};
-pub use plan::{Cell, Plan, Seeds, quoted};
+pub use parts::{Finished, Parts};
+pub use plan::{Cell, Plan, Seeds, options, quoted};
 pub use real::{NOT_OBSERVED, Reproduction, Row};
 pub use results::{CellResult, DROPPED_EXPECTATIONS, Results};
 pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};

@@ -3,46 +3,67 @@
 //! A *part* is a range of runs that depends only on the plan. In a search it is a campaign. Its file is replaced
 //! atomically every few seconds. A command continues the unfinished parts, so repeating it resumes it.
 
+use std::marker::PhantomData;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use isrlab_sim::engine::SimTime;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::folder::{AtomicFile, CommandKind, checksum, read_member};
-use crate::fuzz::{self, BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
-use crate::{
-    Cell, Control, Plan, Progress, Results, RunError, RunRecord, parallel, run_unobserved,
-};
+use crate::folder::{AtomicFile, checksum, read_member};
+use crate::{Cell, Control, Plan, Progress, RunError, RunRecord, parallel, run_unobserved};
 
 /// A plan has this many parts, unless it has fewer runs or the parts would be too large.
 const PARTS: usize = 256;
 const PART_RUNS_MAX: usize = 256;
 /// No run starts this long after a part was last saved.
-const SAVE_INTERVAL: Duration = Duration::from_secs(5);
-/// The same for a remote worker, which then returns the part.
-const REMOTE_INTERVAL: Duration = Duration::from_secs(30);
+pub(crate) const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Does one run of a cell with a seed; see [`run_unobserved`].
 type RunOne<'a> = dyn Fn(&Cell, u64, &mut dyn FnMut(SimTime) -> bool) -> Result<Option<RunRecord>, RunError>
     + Sync
     + 'a;
 
-/// The finished runs of a part. They are always its first ones.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Part {
-    pub number: usize,
-    records: Vec<RunRecord>,
-    campaign: Campaign,
-}
+/// The finished runs of a part: a record of each, or a campaign. They are always its first ones.
+pub trait Finished: Default + Serialize + DeserializeOwned + Send + 'static {
+    /// Returns the most runs in a part, and the number of consecutive runs that no part crosses.
+    fn sizes(plan: &Plan) -> (usize, usize);
 
-impl Part {
-    pub(crate) fn runs_done(&self) -> usize {
-        self.records.len().saturating_add(self.campaign.runs)
+    /// Returns the virtual time of one run in nanoseconds; 0 if it is unknown.
+    fn run_ns(_: &Plan) -> u64 {
+        0
     }
 
+    /// Returns the number of runs so far.
+    fn count(&self) -> usize;
+
+    /// Whether a saved part with these `runs` of the plan can be continued.
+    fn is_valid(&self, _: &Parts<'_, Self>, _runs: Range<usize>) -> bool {
+        true
+    }
+
+    /// Does the rest of `runs`, until the deadline or an interrupt.
+    ///
+    /// # Errors
+    /// If a cell cannot be simulated.
+    fn resume(
+        &mut self,
+        parts: &Parts<'_, Self>,
+        runs: Range<usize>,
+        deadline: Instant,
+    ) -> Result<(), RunError>;
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Part<F> {
+    pub number: usize,
+    pub finished: F,
+}
+
+impl<F: Finished> Part<F> {
     /// Returns the content of its file: the JSON array `[CRC-32 of the part, part]`.
     fn to_file(&self) -> String {
         let json = serde_json::to_string(self).expect("a part is plain data");
@@ -50,7 +71,7 @@ impl Part {
     }
 
     /// Returns `None` if the file is damaged.
-    fn from_file(bytes: &[u8]) -> Option<Part> {
+    fn from_file(bytes: &[u8]) -> Option<Self> {
         let text = str::from_utf8(bytes).ok()?;
         let (crc, json) = text.strip_prefix('[')?.strip_suffix(']')?.split_once(',')?;
         let is_intact = crc.parse() == Ok(crc32fast::hash(json.as_bytes()));
@@ -59,7 +80,7 @@ impl Part {
 }
 
 /// The parts of one plan.
-pub struct Parts<'a> {
+pub struct Parts<'a, F = Vec<RunRecord>> {
     pub(crate) plan: &'a Plan,
     pub(crate) control: Control<'a>,
     folder: &'a Path,
@@ -67,25 +88,25 @@ pub struct Parts<'a> {
     pub runs_resumed: usize,
     runs_done: AtomicUsize,
     virtual_ns_done: AtomicU64,
-    /// The number of seeds that a search had under each profile when its budget ended.
-    seeds_in_budget: Option<u64>,
+    content: PhantomData<F>,
 }
 
-impl<'a> Parts<'a> {
+impl<'a, F: Finished> Parts<'a, F> {
     /// `folder` must exist, and may only hold parts of this plan. A damaged part counts as missing,
     /// and so does one whose [files](RunRecord::files) are missing or have changed.
     ///
     /// # Errors
     /// If a part cannot be read.
     pub fn open(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Result<Self, RunError> {
-        let mut parts = Parts::new(plan, folder, control);
+        let mut parts = Self::new(plan, folder, control);
         for number in 0..parts.count() {
-            parts.runs_resumed += parts.load(number)?.runs_done();
+            parts.runs_resumed += parts.load(number)?.finished.count();
         }
+        parts.report(0, 0);
         Ok(parts)
     }
 
-    fn new(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Self {
+    pub(crate) fn new(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Self {
         Parts {
             plan,
             control,
@@ -93,52 +114,37 @@ impl<'a> Parts<'a> {
             runs_resumed: 0,
             runs_done: AtomicUsize::new(0),
             virtual_ns_done: AtomicU64::new(0),
-            seeds_in_budget: None,
-        }
-    }
-
-    /// Returns the most runs in a part, and the number of consecutive runs that no part crosses.
-    fn sizes(&self) -> (usize, usize) {
-        match self.plan.kind {
-            CommandKind::Fuzz => (CAMPAIGN_SEEDS, self.plan.seeds.count as usize),
-            _ => (
-                self.plan.runs().div_ceil(PARTS).min(PART_RUNS_MAX),
-                self.plan.runs(),
-            ),
+            content: PhantomData,
         }
     }
 
     pub(crate) fn count(&self) -> usize {
-        let (size, group) = self.sizes();
+        let (size, group) = F::sizes(self.plan);
         self.plan.runs() / group * group.div_ceil(size)
     }
 
-    fn runs(&self, number: usize) -> Range<usize> {
-        let (size, group) = self.sizes();
+    pub(crate) fn runs(&self, number: usize) -> Range<usize> {
+        let (size, group) = F::sizes(self.plan);
         let first = number / group.div_ceil(size) * group;
         let start = number % group.div_ceil(size) * size;
         first + start..first + group.min(start + size)
     }
 
-    pub(crate) fn is_done(&self, part: &Part) -> bool {
-        part.runs_done() == self.runs(part.number).len()
+    pub(crate) fn is_done(&self, part: &Part<F>) -> bool {
+        part.finished.count() == self.runs(part.number).len()
     }
 
     fn path(&self, number: usize) -> PathBuf {
         self.folder.join(format!("{number}.json"))
     }
 
-    pub(crate) fn load(&self, number: usize) -> Result<Part, RunError> {
+    pub(crate) fn load(&self, number: usize) -> Result<Part<F>, RunError> {
         let part = read_member(&self.path(number))?.and_then(|bytes| Part::from_file(&bytes));
-        let is_whole = |(name, crc): &(String, u32)| {
-            checksum(&self.folder.join(name)).is_ok_and(|found| found == Some(*crc))
-        };
-        let fits = |part: &Part| {
-            let mut records = part.records.iter().zip(self.runs(number));
+        let fits = |part: &Part<F>| {
+            let runs = self.runs(number);
             part.number == number
-                && part.runs_done() <= self.runs(number).len()
-                && records.all(|(record, run)| (record.cell, record.seed) == self.plan.run(run))
-                && part.records.iter().flat_map(|it| &it.files).all(is_whole)
+                && part.finished.count() <= runs.len()
+                && part.finished.is_valid(self, runs)
         };
         Ok(part.filter(fits).unwrap_or(Part {
             number,
@@ -146,8 +152,16 @@ impl<'a> Parts<'a> {
         }))
     }
 
-    pub(crate) fn save(&self, part: &Part) -> Result<(), RunError> {
+    pub(crate) fn save(&self, part: &Part<F>) -> Result<(), RunError> {
         AtomicFile::write(&self.path(part.number), part.to_file().as_bytes())
+    }
+
+    pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
+        F::run_ns(self.plan).saturating_mul(runs as u64)
+    }
+
+    pub(crate) fn may_start(&self, deadline: Instant) -> bool {
+        !self.control.is_stopped() && Instant::now() < deadline
     }
 
     /// Reports more finished runs and virtual time.
@@ -155,32 +169,59 @@ impl<'a> Parts<'a> {
         (self.control.progress)(&Progress {
             runs: self.plan.runs(),
             runs_done: self.runs_resumed + self.runs_done.fetch_add(runs, Ordering::Relaxed) + runs,
-            budget: self.plan.budget,
-            virtual_ns: self.plan.virtual_ns(self.plan.runs() - self.runs_resumed),
+            budget: None,
+            virtual_ns: self.virtual_ns(self.plan.runs() - self.runs_resumed),
             virtual_ns_done: self
                 .virtual_ns_done
                 .fetch_add(virtual_ns, Ordering::Relaxed)
                 .saturating_add(virtual_ns),
         });
     }
+}
 
-    /// Does the missing runs on this machine, until an interrupt. A search does not use `run_one`.
+impl Finished for Vec<RunRecord> {
+    fn sizes(plan: &Plan) -> (usize, usize) {
+        (plan.runs().div_ceil(PARTS).min(PART_RUNS_MAX), plan.runs())
+    }
+
+    fn run_ns(plan: &Plan) -> u64 {
+        plan.scenario.duration().as_nanos()
+    }
+
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    fn is_valid(&self, parts: &Parts<'_>, runs: Range<usize>) -> bool {
+        let is_whole = |(name, crc): &(String, u32)| {
+            checksum(&parts.folder.join(name)).is_ok_and(|found| found == Some(*crc))
+        };
+        self.iter().zip(runs).all(|(record, run)| {
+            (record.cell, record.seed) == parts.plan.run(run) && record.files.iter().all(is_whole)
+        })
+    }
+
+    fn resume(
+        &mut self,
+        parts: &Parts<'_>,
+        runs: Range<usize>,
+        deadline: Instant,
+    ) -> Result<(), RunError> {
+        parts.advance(self, runs, deadline, &run_unobserved)
+    }
+}
+
+impl Parts<'_> {
+    /// Does the missing runs on this machine, until an interrupt.
     ///
     /// # Errors
     /// If a cell cannot be simulated, or a part cannot be saved.
-    pub fn run(&mut self, run_one: &RunOne<'_>) -> Result<(), RunError> {
-        if self.plan.kind == CommandKind::Fuzz {
-            return self.search();
-        }
+    pub fn run(&self, run_one: &RunOne<'_>) -> Result<(), RunError> {
         let finish = |number| {
             let mut part = self.load(number)?;
             while !self.is_done(&part) && !self.control.is_stopped() {
-                self.advance(
-                    &mut part,
-                    usize::MAX,
-                    Instant::now() + SAVE_INTERVAL,
-                    run_one,
-                )?;
+                let deadline = Instant::now() + SAVE_INTERVAL;
+                self.advance(&mut part.finished, self.runs(number), deadline, run_one)?;
                 self.save(&part)?;
             }
             Ok(self.is_done(&part).then_some(()))
@@ -188,76 +229,17 @@ impl<'a> Parts<'a> {
         parallel(self.plan.threads, self.count(), finish).map(drop)
     }
 
-    /// The threads share one campaign at a time. The profiles take turns, so that all have the same seeds when a budget ends.
-    fn search(&mut self) -> Result<(), RunError> {
-        let (plan, started) = (self.plan, Instant::now());
-        let campaigns = self.count() / plan.cells();
-        for index in 0..campaigns {
-            let parts = (0..plan.cells()).map(|cell| self.load(cell * campaigns + index));
-            let mut parts: Vec<Part> = parts.collect::<Result<_, _>>()?;
-            let mut seeds = 0;
-            let mut deadline = Instant::now() + SAVE_INTERVAL;
-            while !self.control.is_stopped() {
-                seeds = parts.iter().map(Part::runs_done).fold(seeds, Ord::max);
-                if let Some(part) = parts.iter_mut().find(|part| part.runs_done() < seeds) {
-                    self.advance(part, seeds, deadline, &run_unobserved)?;
-                } else if seeds == self.runs(index).len() {
-                    break;
-                } else if seeds > 0
-                    && plan
-                        .budget
-                        .is_some_and(|budget| started.elapsed() >= budget)
-                {
-                    self.seeds_in_budget = Some((index * CAMPAIGN_SEEDS + seeds) as u64);
-                    break;
-                } else {
-                    // Short turns keep a search of slow runs within its budget.
-                    let turn = plan
-                        .budget
-                        .map_or(BATCH_SEEDS, |_| (seeds / 16).max(plan.threads));
-                    seeds = (seeds + turn.min(BATCH_SEEDS - seeds % BATCH_SEEDS))
-                        .min(self.runs(index).len());
-                }
-                if Instant::now() >= deadline {
-                    parts.iter().try_for_each(|part| self.save(part))?;
-                    deadline = Instant::now() + SAVE_INTERVAL;
-                }
-            }
-            parts.iter().try_for_each(|part| self.save(part))?;
-            if self.control.is_stopped() || self.seeds_in_budget.is_some() {
-                break;
-            }
-        }
-        Ok(())
-    }
-
-    /// Continues a part up to its end, `runs_max` runs, the deadline or an interrupt.
     fn advance(
         &self,
-        part: &mut Part,
-        runs_max: usize,
+        records: &mut Vec<RunRecord>,
+        runs: Range<usize>,
         deadline: Instant,
         run_one: &RunOne<'_>,
     ) -> Result<(), RunError> {
-        let (plan, runs) = (self.plan, self.runs(part.number));
-        let runs_max = runs_max.min(runs.len());
-        let may_start = || !self.control.is_stopped() && Instant::now() < deadline;
+        let plan = self.plan;
         let mut cached: Option<Cell> = None;
-        while part.runs_done() < runs_max && may_start() {
-            let done = part.runs_done();
-            if plan.kind == CommandKind::Fuzz {
-                part.campaign.advance(
-                    plan,
-                    runs.start,
-                    runs_max,
-                    self.control,
-                    deadline,
-                    Campaign::simulate,
-                )?;
-                self.report(part.runs_done() - done, 0);
-                continue;
-            }
-            let (number, seed) = plan.run(runs.start + done);
+        while records.len() < runs.len() && self.may_start(deadline) {
+            let (number, seed) = plan.run(runs.start + records.len());
             let cell = cached
                 .take()
                 .filter(|cell| cell.number == number)
@@ -273,62 +255,17 @@ impl<'a> Parts<'a> {
             let record = run_one(cached.insert(cell), seed, &mut keep_going);
             if let Some(record) = record.map_err(|error| plan.in_cell(number, error))? {
                 self.report(1, record.duration_ns.saturating_sub(reported_ns));
-                part.records.push(record);
+                records.push(record);
             }
         }
         Ok(())
     }
 
-    /// Adds up the finished runs. `visit` gets each run of a replay or sweep, in order.
-    ///
-    /// # Errors
-    /// If a part cannot be read, or `visit` fails.
-    pub fn results(
-        &self,
-        mut visit: impl FnMut(&RunRecord) -> Result<(), RunError>,
-    ) -> Result<Results, RunError> {
-        let parts = (0..self.count()).map(|number| self.load(number));
-        if self.plan.kind == CommandKind::Fuzz {
-            let mut plan = self.plan.clone();
-            if let Some(seeds) = self.seeds_in_budget {
-                plan.seeds.count = seeds;
-                plan.budget = None;
-            }
-            let cell_of = |part: &Part| self.plan.run(self.runs(part.number).start).0;
-            return fuzz::results(
-                &plan,
-                parts.map(|part| part.map(|part| (cell_of(&part), part.campaign))),
-            );
-        }
-        let records = parts.flat_map(|part| match part {
-            Ok(part) => part.records.into_iter().map(Ok).collect(),
+    /// Reads the finished runs in order, one part at a time. A part that cannot be read gives an error.
+    pub fn records(&self) -> impl Iterator<Item = Result<RunRecord, RunError>> {
+        (0..self.count()).flat_map(|number| match self.load(number) {
+            Ok(part) => part.finished.into_iter().map(Ok).collect(),
             Err(error) => vec![Err(error)],
-        });
-        Results::of(
-            self.plan,
-            records.map(|record| record.and_then(|record| visit(&record).map(|()| record))),
-        )
+        })
     }
-}
-
-/// Continues a part for about 30 s, as a remote worker does. The plan and both parts are JSON.
-///
-/// # Errors
-/// If the input is invalid or of another version, or a cell cannot be simulated.
-pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
-    let plan = Plan::from_json(plan)?;
-    let stop = AtomicBool::new(false);
-    let parts = Parts::new(&plan, Path::new(""), Control::without_progress(&stop));
-    let part = serde_json::from_str::<Part>(part)
-        .ok()
-        .filter(|part| part.number < parts.count());
-    let mut part =
-        part.ok_or_else(|| RunError::refused("the second line is not a part of the plan"))?;
-    parts.advance(
-        &mut part,
-        usize::MAX,
-        Instant::now() + REMOTE_INTERVAL,
-        &run_unobserved,
-    )?;
-    Ok(serde_json::to_string(&part).expect("a part is plain data"))
 }

@@ -1,11 +1,8 @@
 //! The runs to do: a scenario under profiles, values and seeds.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use isrlab_scenarios::{
-    Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError,
-};
+use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
@@ -18,19 +15,15 @@ use crate::{Check, Control, Gate, RunError, Statistic, VERSION, parallel};
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
 
-/// The default number of seeds of a sweep that has expectations.
-const SEEDS_WITH_EXPECTATIONS: u64 = 20;
+pub(crate) const RUNS_MAX: usize = 1_000_000_000;
 
-const RUNS_MAX: usize = 1_000_000_000;
-
-/// The runs of a replay, sweep or search. A replay is a sweep that varies no key. A search
-/// (`isrlab fuzz`) varies no key either, and draws a scenario for each seed.
+/// The runs of a command. It has no option that only a search or real brokers need.
 ///
 /// A *point* is one value for each varied key. A *cell* is a point under one profile. A *run* is a cell
 /// with one seed. All three are numbered from 0.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// `Replay`, `Sweep`, `Fuzz` or `Reproduce`, which repeats the first seed.
+    /// Names the command in files and documents.
     pub kind: CommandKind,
     /// Overrides are already applied.
     pub scenario: Scenario,
@@ -48,14 +41,8 @@ pub struct Plan {
     pub plots: Vec<Statistic>,
     /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
-    /// The wall time after which a search starts no new seed; see [`Plan::set_budget`].
-    pub budget: Option<Duration>,
     /// `--require` and `--allow`, without the names that the scenario allows.
     pub gate: Gate,
-    /// `--no-shrink`: a search saves its examples only as they were found.
-    pub no_shrink: bool,
-    /// The options that only `reproduce` has, each with its value.
-    pub real_options: Vec<(&'static str, String)>,
 }
 
 /// Consecutive seeds.
@@ -128,52 +115,9 @@ impl Plan {
             threads: 1,
             plots: Vec::new(),
             strict: false,
-            budget: None,
             gate: Gate::default(),
-            no_shrink: false,
-            real_options: Vec::new(),
             scenario,
         }
-    }
-
-    /// Turns a replay into a sweep. The scenario's `[sweep]` has the defaults of `vary` and `seeds`.
-    /// Without a number of seeds, it runs 20 if an expectation applies, and otherwise 1.
-    ///
-    /// # Errors
-    /// If one of `vary` is not `KEY=VALUES`.
-    pub fn into_sweep(
-        mut self,
-        vary: &[impl AsRef<str>],
-        seeds: Option<u64>,
-    ) -> Result<Self, RunError> {
-        self.kind = CommandKind::Sweep;
-        for text in vary.iter().map(AsRef::as_ref) {
-            self.axes.push(text.parse().map_err(|error| {
-                let accepted = VaryError::ACCEPTED;
-                RunError::refused(format!("--vary {text}: {error}\n  accepted: {accepted}"))
-            })?);
-        }
-        let written = self.scenario.sweep();
-        if let Some(sweep) = written.filter(|_| vary.is_empty()) {
-            self.axes.clone_from(&sweep.axes);
-        }
-        let mut expectations = self.scenario.expectations().iter();
-        let has_expectations = !self.scenario.drops_expectations(&self.axes)
-            && expectations.any(|it| self.profiles.iter().any(|profile| it.applies_to(profile)));
-        let default = if has_expectations {
-            SEEDS_WITH_EXPECTATIONS
-        } else {
-            1
-        };
-        self.seeds.count = seeds.or(written.and_then(|it| it.seeds)).unwrap_or(default);
-        Ok(self)
-    }
-
-    /// Makes a search start new seeds for this much wall time.
-    pub fn set_budget(&mut self, budget: Duration) {
-        self.budget = Some(budget);
-        let seeds_left = (u64::MAX - self.seeds.first).saturating_add(1);
-        self.seeds.count = seeds_left.min((RUNS_MAX / self.profiles.len()) as u64);
     }
 
     /// The number of combinations of the varied values.
@@ -233,33 +177,14 @@ impl Plan {
             .collect()
     }
 
-    /// The virtual time of `runs` runs, in nanoseconds; 0 for random scenarios, whose lengths are unknown.
-    pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
-        if self.kind == CommandKind::Fuzz {
-            return 0;
-        }
-        self.scenario
-            .duration()
-            .as_nanos()
-            .saturating_mul(runs as u64)
-    }
-
     /// The command that repeats one run.
     fn repeat_command(&self, cell: usize, seed: u64) -> String {
-        let mut command = self.run_command("replay", cell, seed);
-        for (option, name) in self.gate.options() {
-            command += &format!(" {option} {}", quoted(name));
-        }
-        command + if self.strict { " --strict" } else { "" }
+        self.run_command("replay", cell, seed) + &self.gate_options() + self.strict_option()
     }
 
     /// The command that shows a violation in one run: a trace of the moment for an invariant, and
     /// otherwise a replay.
     pub(crate) fn violation_command(&self, cell: usize, seed: u64, check: &Check) -> String {
-        // The scenario of a seed depends on all earlier seeds, and no seed selects a real run.
-        if matches!(self.kind, CommandKind::Fuzz | CommandKind::Reproduce) {
-            return self.command();
-        }
         let Some(violation) = check.violation.as_ref().filter(|it| it.invariant.is_some()) else {
             return self.repeat_command(cell, seed);
         };
@@ -271,80 +196,54 @@ impl Plan {
     }
 
     fn run_command(&self, verb: &str, cell: usize, seed: u64) -> String {
-        let mut words = self.command_words(
-            verb,
-            std::slice::from_ref(self.profile(cell)),
-            &self.settings(cell),
-        );
-        words.extend(["--seed".to_owned(), seed.to_string()]);
-        words.join(" ")
+        let profiles = std::slice::from_ref(self.profile(cell));
+        self.input_command(verb, profiles, self.settings(cell)) + &options("--seed", [seed])
     }
 
-    /// The command that repeats all runs.
-    pub fn command(&self) -> String {
-        let mut words = self.command_words(self.kind.name(), &self.profiles, &[]);
-        let mut option = |name: &str, value: &str| words.extend([name.to_owned(), quoted(value)]);
-        self.axes
-            .iter()
-            .for_each(|axis| option("--vary", axis.source_text()));
-        for (name, value) in &self.real_options {
-            option(name, value);
-        }
-        let is_simulated = self.kind != CommandKind::Reproduce;
-        if is_simulated {
-            option("--seed", &self.seeds.first.to_string());
-        }
-        if let Some(budget) = self.budget {
-            option(
-                "--budget",
-                &SimDuration::from_millis(budget.as_millis() as u64).to_string(),
-            );
-        } else if is_simulated && (self.kind != CommandKind::Replay || self.seeds.count > 1) {
-            option("--seeds", &self.seeds.count.to_string());
-        }
-        for (name, value) in self.gate.options() {
-            option(name, value);
-        }
-        self.plots
-            .iter()
-            .for_each(|metric| option("--plot", metric.name()));
-        if self.no_shrink {
-            words.push("--no-shrink".to_owned());
-        }
-        if self.strict {
-            words.push("--strict".to_owned());
-        }
-        words.join(" ")
+    /// Returns the `isrlab replay` that repeats all runs.
+    pub fn replay_command(&self) -> String {
+        let Seeds { first, count } = self.seeds;
+        self.command(&[
+            options("--seed", [first]),
+            options("--seeds", (count > 1).then_some(count)),
+            self.gate_options(),
+        ])
     }
 
-    fn command_words(&self, verb: &str, profiles: &[Profile], settings: &[String]) -> Vec<String> {
-        let mut words = vec!["isrlab".to_owned(), verb.to_owned()];
+    /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`], and `--strict`.
+    pub fn command(&self, own: &[String]) -> String {
+        self.input_command(self.kind.into(), &self.profiles, Vec::new())
+            + &own.concat()
+            + self.strict_option()
+    }
+
+    pub(crate) fn gate_options(&self) -> String {
+        options("--require", &self.gate.require) + &options("--allow", &self.gate.allow)
+    }
+
+    fn strict_option(&self) -> &str {
+        if self.strict { " --strict" } else { "" }
+    }
+
+    fn input_command(&self, verb: &str, profiles: &[Profile], settings: Vec<String>) -> String {
+        let mut command = format!("isrlab {verb}");
         if !self.reference.is_empty() {
-            words.push(quoted(&self.reference));
+            command += &format!(" {}", quoted(&self.reference));
         }
         if self.scenario.allows_outside_files() {
-            words.push("--allow-outside-files".to_owned());
+            command += " --allow-outside-files";
         }
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
         for (option, file) in self.scenario.layers().iter().filter_map(Layer::option) {
             if option != "--set" && (has_rule || option != "--rule") {
-                words.extend([option.to_owned(), quoted(&file)]);
+                command += &options(option, [file]);
             }
         }
-        if self.kind == CommandKind::Fuzz && profiles.iter().cloned().eq(Profile::all()) {
-            words.push("--all-profiles".to_owned());
-        } else {
-            for profile in profiles {
-                words.extend(["--profile".to_owned(), quoted(profile.name())]);
-            }
-        }
-        for setting in self.overrides().iter().chain(settings) {
-            if has_rule || !setting.starts_with("rule.") {
-                words.extend(["--set".to_owned(), quoted(setting)]);
-            }
-        }
-        words
+        let mut settings = [self.overrides(), settings].concat();
+        settings.retain(|it| has_rule || !it.starts_with("rule."));
+        command += &options("--profile", profiles.iter().map(Profile::name));
+        command + &options("--set", settings)
     }
 
     /// Returns the first and the last point under each profile. A varied key can add timestamps or limits.
@@ -372,25 +271,15 @@ impl Plan {
     /// # Errors
     /// If the scenario is invalid with the values of this cell.
     pub fn prepare(&self, number: usize) -> Result<Cell, RunError> {
-        let profile = self.profile(number);
-        let prepare = || {
-            let scenario = match self.kind {
-                CommandKind::Sweep => self.scenario.at(&self.point(number))?,
-                _ => self.scenario.clone(),
-            };
-            let gate = match self.kind {
-                // Real brokers get no excuse.
-                CommandKind::Reproduce => Gate::default(),
-                _ => self.gate.with_scenario(&scenario),
-            };
-            Cell::new(number, scenario, profile).map(|cell| Cell { gate, ..cell })
+        let build = |scenario| {
+            let gate = self.gate.with_scenario(&scenario);
+            Cell::new(number, scenario, self.profile(number)).map(|cell| Cell { gate, ..cell })
         };
-        prepare().map_err(|diagnostics| match self.kind {
-            CommandKind::Sweep => {
-                self.in_cell(number, RunError::refused(format!("\n{diagnostics}")))
-            }
-            _ => RunError::refused(diagnostics.to_string()),
-        })
+        if self.axes.is_empty() {
+            return build(self.scenario.clone()).map_err(RunError::refused);
+        }
+        let cell = self.scenario.at(&self.point(number)).and_then(build);
+        cell.map_err(|error| self.in_cell(number, RunError::refused(format!("\n{error}"))))
     }
 
     /// Adds the cell to the reason why it cannot run.
@@ -415,11 +304,20 @@ impl Plan {
     /// # Errors
     /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
+        self.check_with(control, |cell| self.prepare(cell).map(drop))
+    }
+
+    pub(crate) fn check_with(
+        &self,
+        control: Control<'_>,
+        check_cell: impl Fn(usize) -> Result<(), RunError> + Sync,
+    ) -> Result<(), RunError> {
         self.check_options()?;
-        let check = |cell| match self.kind {
-            _ if control.is_stopped() => Err(RunError::Interrupted),
-            CommandKind::Fuzz => crate::fuzz::check(self, cell).map(Some),
-            _ => self.prepare(cell).map(|_| Some(())),
+        let check = |cell| {
+            if control.is_stopped() {
+                return Err(RunError::Interrupted);
+            }
+            check_cell(cell).map(Some)
         };
         parallel(self.threads, self.cells(), check).map(drop)
     }
@@ -546,6 +444,12 @@ impl Plan {
     }
 }
 
+/// Returns ` NAME VALUE` for each value, quoted for a POSIX shell.
+pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
+    let values = values.into_iter().map(|it| quoted(&it.to_string()));
+    values.map(|value| format!(" {name} {value}")).collect()
+}
+
 /// Quotes a word for a POSIX shell, if it needs that.
 pub fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
@@ -563,7 +467,6 @@ mod tests {
     fn plan() -> Plan {
         let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
         Plan {
-            kind: CommandKind::Sweep,
             profiles: scenario.profiles()[..2].to_vec(),
             axes: vec![
                 "replica.lag.time.max.ms=5s,10s,30s".parse().unwrap(),

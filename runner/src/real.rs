@@ -8,7 +8,10 @@ use isrlab_sim::summary::metric::OnRealBrokers;
 use isrlab_sim::summary::{METRICS, Metric, RunSummary};
 use serde::Serialize;
 
-use crate::{Cell, Check, CheckKind, Headline, Outcome, Run, RunRecord, Status};
+use crate::results::no_run_uses;
+use crate::{
+    Cell, Check, CheckKind, Gate, Headline, Outcome, Plan, Results, Run, RunRecord, Status,
+};
 
 /// The reason why a real run has not tested a check.
 pub const NOT_OBSERVED: &str = "not observed on real brokers";
@@ -23,7 +26,7 @@ const PROPERTIES: [Property; 6] = [
     Recovers,
 ];
 
-/// The facts about runs on real brokers that [`Results`](crate::Results) lacks.
+/// The facts about runs on real brokers that [`Results`] lacks.
 #[derive(Debug, Default, Serialize)]
 pub struct Reproduction {
     /// The version of the build.
@@ -56,6 +59,40 @@ pub struct Row {
     pub agrees: bool,
     /// Whether the real run and all seeds have 0 or `none`.
     pub is_trivial: bool,
+}
+
+impl Cell {
+    /// Ignores the scenario's key `allow`, because real brokers get no excuse.
+    #[must_use]
+    pub fn without_excuses(mut self) -> Self {
+        self.gate = Gate::default();
+        self
+    }
+}
+
+impl Results {
+    /// Adds up runs on real brokers, under the one profile of their build. No seed selects such a run, so only `command` repeats it.
+    ///
+    /// # Errors
+    /// The first error among `records`.
+    pub fn of_real<E>(
+        plan: &Plan,
+        command: String,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let results = Results::add_up(plan, command, records)?;
+        let profile = &plan.profiles[0];
+        let applies = |it: &Expectation| it.is_under(profile);
+        let untested = if plan.scenario.expectations().iter().any(applies) {
+            results.untested(results.unchecked().filter(|it| applies(it)), no_run_uses)
+        } else {
+            let name = profile.name();
+            let reason = format!("none of the scenario's expectations applies to {name}");
+            let first = results.unchecked().next();
+            Vec::from_iter(first.map(|it| results.skipped(it, reason)))
+        };
+        Ok(results.finish(Some(plan.runs()), untested))
+    }
 }
 
 impl RunRecord {

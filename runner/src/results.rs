@@ -1,4 +1,4 @@
-//! The results of a replay, a sweep or a search.
+//! The one result of all commands that do runs, and the steps from which each builds it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,6 @@ use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::folder::CommandKind;
 use crate::fuzz::Search;
 use crate::stats::Moments;
 use crate::{Check, CheckKind, CheckTotal, HEADLINES, Outcome, Plan, RunRecord, Statistic, Status};
@@ -16,18 +15,17 @@ const FULL_CELLS_MAX: usize = 1_000;
 
 const INTERRUPTED: &str = "the runs were interrupted";
 
-const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
-                                 with `fault(…)`, `at`, `violates` or expected events";
-
 /// The name of the check that replaces the expectations of a changed built-in scenario.
 pub const DROPPED_EXPECTATIONS: &str = "the built-in scenario dropped expectations";
 
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Results {
-    /// If a budget ended a search, this has the seeds that were run, and no budget.
+    /// If a budget ended a search, this has the seeds that were run.
     #[serde(skip)]
     pub plan: Plan,
+    /// The command line that repeats all runs.
+    pub command: String,
     /// The sum over all cells, including resumed runs.
     pub runs_finished: u64,
     /// The cells with a finished run, in order.
@@ -153,7 +151,7 @@ impl Results {
         })
     }
 
-    /// Adds up the runs of a replay or sweep. They must be in the order of the plan; missing ones make it incomplete.
+    /// Adds up the runs of a replay. They must be in the order of the plan; missing ones make it incomplete.
     ///
     /// # Errors
     /// The first error among `records`.
@@ -161,7 +159,25 @@ impl Results {
         plan: &Plan,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = Results::new(plan);
+        let mut results = Results::add_up(plan, plan.replay_command(), records)?;
+        for total in &mut results.checks {
+            if let Some((cell, seed)) = total.cell.zip(total.seed)
+                && total.check.status == Status::Violated
+            {
+                total.command = plan.violation_command(cell, seed, &total.check);
+            }
+        }
+        let untested = results.untested(results.unchecked(), no_run_uses);
+        Ok(results.finish(Some(plan.runs()), untested))
+    }
+
+    /// Adds up the cells. The caller must [`finish`](Self::finish) the results.
+    pub(crate) fn add_up<E>(
+        plan: &Plan,
+        command: String,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let mut results = Results::new(plan, command);
         let mut cell = CellResult::default();
         let mut totals = Vec::new();
         for record in records {
@@ -176,12 +192,13 @@ impl Results {
             }
         }
         results.add_cell(cell, totals);
-        Ok(results.finish())
+        Ok(results)
     }
 
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &Plan, command: String) -> Self {
         Results {
             plan: plan.clone(),
+            command,
             runs_finished: 0,
             cells: Vec::new(),
             checks: Vec::new(),
@@ -190,6 +207,7 @@ impl Results {
         }
     }
 
+    /// Each violation gets the command that repeats all runs.
     pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
         if cell.runs == 0 {
             return;
@@ -216,14 +234,6 @@ impl Results {
             totals.push(CheckTotal::new(check, plan.strict));
         }
         cell.outcome = Outcome::of(&totals);
-        if plan.kind == CommandKind::Sweep
-            && !plan.scenario.expectations().is_empty()
-            && !totals
-                .iter()
-                .any(|it| it.check.kind == CheckKind::Expectation)
-        {
-            cell.outcome = cell.outcome.max(Outcome::Skipped);
-        }
         let is_large = plan.cells() > FULL_CELLS_MAX;
         if is_large {
             let asked = plan.asked_metrics();
@@ -248,9 +258,7 @@ impl Results {
                 profile: cell.profile.to_owned(),
                 settings: plan.settings(number).join(", "),
                 command: match total.seed {
-                    Some(seed) if total.check.status == Status::Violated => {
-                        plan.violation_command(number, seed, &total.check)
-                    }
+                    Some(_) if total.check.status == Status::Violated => self.command.clone(),
                     _ => String::new(),
                 },
                 ..total
@@ -259,72 +267,59 @@ impl Results {
         self.cells.push(cell);
     }
 
-    /// Adds the checks of the whole command.
-    pub(crate) fn finish(mut self) -> Self {
-        let (plan, is_complete) = (&self.plan, self.is_complete());
-        let (name, status) = if is_complete {
+    /// Returns the expectations for which no run has a check; none while runs are missing.
+    pub(crate) fn unchecked(&self) -> impl Iterator<Item = &Expectation> {
+        let scenario = &self.plan.scenario;
+        scenario.expectations().iter().filter(|expectation| {
+            let (name, place) = (expectation.sentence(), scenario.location_of(expectation));
+            let mut checks = self.checks.iter().map(|it| &it.check);
+            self.is_complete() && !checks.any(|it| it.name == name && it.place == place)
+        })
+    }
+
+    /// Returns a check for each of `expectations`, or one for all if the scenario is built in.
+    pub(crate) fn untested<'a>(
+        &self,
+        expectations: impl Iterator<Item = &'a Expectation>,
+        reason: fn(&Expectation) -> String,
+    ) -> Vec<Check> {
+        let checks = Vec::from_iter(expectations.map(|it| self.skipped(it, reason(it))));
+        if checks.is_empty() || !self.plan.scenario.is_built_in() {
+            return checks;
+        }
+        let evidence = format!(
+            "{} of {} not tested, because this command changes the scenario",
+            checks.len(),
+            self.plan.scenario.expectations().len()
+        );
+        vec![Check::new(
+            CheckKind::Premise,
+            DROPPED_EXPECTATIONS,
+            Status::NotTested,
+            evidence,
+        )]
+    }
+
+    pub(crate) fn skipped(&self, expectation: &Expectation, reason: String) -> Check {
+        let name = expectation.sentence();
+        Check {
+            place: self.plan.scenario.location_of(expectation),
+            ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
+        }
+    }
+
+    /// Adds the checks of the whole command. `planned` is the number of runs, if it was known in advance.
+    pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Check>) -> Self {
+        let plan = &self.plan;
+        let (name, status) = if self.is_complete() {
             ("all runs finished", Status::Held)
         } else {
             (INTERRUPTED, Status::NotTested)
         };
-        let planned = if plan.budget.is_some() {
-            String::new()
-        } else {
-            format!(" of {}", plan.runs())
-        };
-        let mut checks = vec![Check::new(
-            CheckKind::Completion,
-            name,
-            status,
-            format!("{}{planned} runs finished", self.runs_finished),
-        )];
-        let is_about_build = |it: &Expectation| it.is_under(&plan.profiles[0]);
-        let expectations = plan.scenario.expectations();
-        let mut dropped = 0;
-        for (index, expectation) in expectations.iter().enumerate().filter(|_| is_complete) {
-            let name = expectation.sentence();
-            let place = plan.scenario.location_of(expectation);
-            let is_checked = self
-                .checks
-                .iter()
-                .any(|it| it.check.name == name && it.check.place == place);
-            let reason = match plan.kind {
-                _ if is_checked => continue,
-                // One build has one profile. If no expectation is for it, the first one says so.
-                CommandKind::Reproduce if !is_about_build(expectation) => {
-                    if index > 0 || expectations.iter().any(is_about_build) {
-                        continue;
-                    }
-                    let profile = plan.profiles[0].name();
-                    format!("none of the scenario's expectations applies to {profile}")
-                }
-                _ if plan.scenario.is_built_in() => {
-                    dropped += 1;
-                    continue;
-                }
-                CommandKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
-                _ => {
-                    let names = Vec::from_iter(expectation.profiles().iter().map(|it| it.name()));
-                    format!("no run uses {}", names.join(" or "))
-                }
-            };
-            checks.push(Check {
-                place,
-                ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
-            });
-        }
-        if dropped > 0 {
-            let evidence = format!(
-                "{dropped} of {} not tested, because this command changes the scenario",
-                expectations.len()
-            );
-            checks.push(Check::new(
-                CheckKind::Premise,
-                DROPPED_EXPECTATIONS,
-                Status::NotTested,
-                evidence,
-            ));
-        }
+        let planned = planned.map_or(String::new(), |runs| format!(" of {runs}"));
+        let evidence = format!("{}{planned} runs finished", self.runs_finished);
+        let mut checks = vec![Check::new(CheckKind::Completion, name, status, evidence)];
+        checks.extend(untested);
         for unused in plan.scenario.unused_settings(&plan.axes) {
             if plan.axes.iter().any(|axis| {
                 axis.key()
@@ -382,4 +377,10 @@ impl Results {
             }
         })
     }
+}
+
+/// Returns the usual reason why an expectation has no check.
+pub(crate) fn no_run_uses(expectation: &Expectation) -> String {
+    let names = Vec::from_iter(expectation.profiles().iter().map(|it| it.name()));
+    format!("no run uses {}", names.join(" or "))
 }

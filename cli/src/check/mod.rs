@@ -69,12 +69,13 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
     let (name, common) = (args.check.name, &args.options);
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
-        Folder::claim(
+        Folder::claim_or_advise(
             folder,
             Manifest::new(CommandKind::Check, name, command_line()),
             // A check has no --force, so it replaces the check of any model.
             Manifest::find(folder)
                 .is_ok_and(|it| it.is_some_and(|it| it.kind == CommandKind::Check)),
+            "remove them",
         )
     };
     let folder = common.out.as_deref().map(claim).transpose()?;

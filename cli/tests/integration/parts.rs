@@ -108,7 +108,7 @@ fn a_search_continues_with_its_corpus_after_signals() {
     let (lab, whole) = (lab(), uninterrupted(FUZZ));
     let runs_of = |part: usize| {
         let bytes = std::fs::read(lab.path(&format!("out/parts/{part}.json"))).ok()?;
-        serde_json::from_slice::<serde_json::Value>(&bytes).unwrap()[1]["campaign"]["runs"].as_u64()
+        serde_json::from_slice::<serde_json::Value>(&bytes).unwrap()[1]["finished"]["runs"].as_u64()
     };
     let runs_saved = || (0..2).filter_map(runs_of).sum::<u64>() as usize;
     let signal_after = |name, delay| {
@@ -214,7 +214,7 @@ fn a_worker_needs_no_files_and_returns_the_local_part() {
     let file = lab.read("out/parts/2.json");
     let local = file[file.find('{').unwrap()..file.len() - 1].to_owned();
     let mut empty: serde_json::Value = serde_json::from_str(&local).unwrap();
-    assert!(empty["records"].as_array_mut().unwrap().pop().is_some());
+    assert!(empty["finished"].as_array_mut().unwrap().pop().is_some());
     let mut command = elsewhere.command(&["worker"]);
     let mut child = command
         .stdin(Stdio::piped())

@@ -2,7 +2,6 @@
 
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
-use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{assert_data_eq, file};
 
@@ -169,18 +168,13 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml");
     let scenario = isrlab_scenarios::Scenario::parse(text, "flapping-map").unwrap();
-    let sweep = scenario.sweep().unwrap().clone();
-    let mut plan = Plan {
-        kind: CommandKind::Sweep,
-        axes: sweep.axes,
-        ..Plan::replay(scenario, "flapping-map")
-    };
-    plan.seeds.count = sweep.seeds.unwrap();
+    let plan = Plan::replay(scenario, "flapping-map");
+    let plan = plan.into_sweep(&[""; 0], None).unwrap();
     let records = parallel(cores(), plan.runs(), |run| {
         let (cell, seed) = plan.run(run);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
     });
-    let results = Results::of::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
+    let results = Results::of_sweep::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
     assert_eq!(results.outcome().exit_code() as u8, 0);
     let details = Details::default();
     let mut figures = figure::figures(&results, &details).into_iter();

@@ -1,7 +1,6 @@
 //! `isrlab reproduce` without Java.
 
 use isrlab_reports::document::reproduction;
-use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
     CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, Statistic, run,
 };
@@ -38,8 +37,8 @@ fn bad_input_and_missing_programs_give_no_verdict() {
 fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let scenario = isrlab_scenarios::Scenario::from_library("forgotten-proposal");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
-    (plan.kind, plan.seeds.count) = (CommandKind::Reproduce, 3);
-    let cell = plan.prepare(0).unwrap();
+    plan.seeds.count = 3;
+    let cell = plan.prepare(0).unwrap().without_excuses();
     let run = run(&cell, 1, Sampling::ForChecks, &mut NoObserver, &mut |_| {
         true
     });
@@ -61,7 +60,9 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     for violation in &mut summary.history.violations {
         violation.cause = Cause::Unknown;
     }
-    let mut results = Results::of::<()>(&plan, [Ok(RunRecord::real(&cell, summary))]).unwrap();
+    let mut results =
+        Results::of_real::<()>(&plan, String::new(), [Ok(RunRecord::real(&cell, summary))])
+            .unwrap();
     assert_eq!(
         results.cells[0]
             .metric("hw_stalled".parse::<Statistic>().unwrap())
@@ -85,11 +86,10 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
 fn expectations_for_other_profiles_give_one_note() {
     let scenario = isrlab_scenarios::Scenario::from_library("kafka-4485");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
-    plan.kind = CommandKind::Reproduce;
     plan.strict = true;
     plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
     let record = RunRecord::real(&plan.prepare(0).unwrap(), Default::default());
-    let results = Results::of::<()>(&plan, [Ok(record)]).unwrap();
+    let results = Results::of_real::<()>(&plan, String::new(), [Ok(record)]).unwrap();
     let notes = results
         .checks
         .iter()

@@ -7,9 +7,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use isrlab_kafka::logs::Logs;
-use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, checksum, open_member};
+use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord, Statistic};
+use isrlab_runner::{Cell, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
 use itertools::Itertools;
@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use super::events::EventRow;
 use super::format::{Millis, Place, Table, writer};
-use super::plan::{identity_columns, identity_fields, omitted_columns};
+use super::plan::{Identity, identity_columns, omitted_columns};
 use super::results::{CellRow, CheckRow, SummaryRow};
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::run_log::{RunDetails, observed};
@@ -42,13 +42,12 @@ impl CsvFile {
 
     fn with_header(
         folder: &mut Folder,
-        plan: &Plan,
+        identity: Identity<'_>,
         table: &Table,
         has_seed: bool,
     ) -> Result<Self, RunError> {
-        let axes = (plan.kind == CommandKind::Sweep).then_some(plan.axes.as_slice());
         let mut file = CsvFile::create(folder.add(&format!("{}.csv", table.name))?)?;
-        file.push(table.header(&identity_columns(axes, has_seed)))
+        file.push(table.header(&identity_columns(identity.axes, has_seed)))
             .map(|()| file)
     }
 
@@ -71,7 +70,7 @@ impl CsvFile {
 /// The event tables of a replay. Each run writes its rows beside its part, so they survive an interrupt.
 pub struct EventFiles<'a> {
     /// Gives the leading columns of each row.
-    pub plan: &'a Plan,
+    pub identity: Identity<'a>,
     /// The folder of the plan's parts.
     pub parts: &'a Path,
 }
@@ -98,7 +97,7 @@ impl EventFiles<'_> {
         let mut rows = RunRows {
             cell,
             seed,
-            identity: identity_fields(self.plan, Some(cell.number), Some(seed)),
+            identity: self.identity.fields(Some(cell.number), Some(seed)),
             parts: self.parts,
             files: Vec::new(),
             error: &error,
@@ -167,7 +166,7 @@ impl Observer for RunRows<'_> {
 
 /// The tables with the runs of a replay or sweep.
 pub struct RunTables<'a> {
-    plan: &'a Plan,
+    identity: Identity<'a>,
     omitted: Vec<String>,
     summary: CsvFile,
     /// `None` in a replay of one seed.
@@ -185,14 +184,15 @@ impl<'a> RunTables<'a> {
     /// If a file cannot be written.
     pub fn create(
         folder: &mut Folder,
-        plan: &'a Plan,
+        identity: Identity<'a>,
         files: Option<&EventFiles<'a>>,
     ) -> Result<Self, RunError> {
+        let plan = identity.plan;
         let omitted = omitted_columns(plan);
         let mut create =
-            |table: &Table, has_seed| CsvFile::with_header(folder, plan, table, has_seed);
+            |table: &Table, has_seed| CsvFile::with_header(folder, identity, table, has_seed);
         let summary = create(&SummaryRow::table(&omitted), true)?;
-        let has_cells = plan.kind == CommandKind::Sweep || plan.seeds.count > 1;
+        let has_cells = identity.axes.is_some() || plan.seeds.count > 1;
         let cells = has_cells
             .then(|| create(&Table::of::<CellRow>(), false))
             .transpose()?;
@@ -210,7 +210,7 @@ impl<'a> RunTables<'a> {
             }
         }
         Ok(RunTables {
-            plan,
+            identity,
             omitted,
             summary,
             cells,
@@ -219,13 +219,14 @@ impl<'a> RunTables<'a> {
         })
     }
 
-    /// Adds the next run of the plan.
+    /// Adds the next run of the plan, and passes it on.
     ///
     /// # Errors
     /// If its rows cannot be read or written.
-    pub fn add(&mut self, record: &RunRecord) -> Result<(), RunError> {
-        let identity = identity_fields(self.plan, Some(record.cell), Some(record.seed));
-        let row = SummaryRow::new(record, record.outcome(self.plan.strict), &self.omitted);
+    pub fn add(&mut self, record: RunRecord) -> Result<RunRecord, RunError> {
+        let identity = self.identity.fields(Some(record.cell), Some(record.seed));
+        let outcome = record.outcome(self.identity.plan.strict);
+        let row = SummaryRow::new(&record, outcome, &self.omitted);
         self.summary.push((identity, row))?;
         if record.cell != self.current.0 {
             self.start_cell(record.cell)?;
@@ -242,7 +243,7 @@ impl<'a> RunTables<'a> {
                 io::copy(&mut rows, file).map_err(|source| failed(path, source))?;
             }
         }
-        Ok(())
+        Ok(record)
     }
 
     /// Writes the statistics of the current cell, and starts the next one.
@@ -251,7 +252,7 @@ impl<'a> RunTables<'a> {
         let Some(file) = &mut self.cells else {
             return Ok(());
         };
-        let identity = identity_fields(self.plan, Some(cell), None);
+        let identity = self.identity.fields(Some(cell), None);
         metrics.retain(|it, _| !self.omitted.iter().any(|omitted| omitted == it.name()));
         metrics
             .iter()
@@ -279,14 +280,14 @@ impl<'a> RunTables<'a> {
 ///
 /// # Errors
 /// If the file cannot be written.
-pub fn write_checks(folder: &mut Folder, results: &Results) -> Result<(), RunError> {
-    let mut file =
-        CsvFile::with_header(folder, &results.plan, &Table::of::<CheckRow<'_>>(), false)?;
+pub fn write_checks(
+    folder: &mut Folder,
+    identity: Identity<'_>,
+    results: &Results,
+) -> Result<(), RunError> {
+    let mut file = CsvFile::with_header(folder, identity, &Table::of::<CheckRow<'_>>(), false)?;
     for total in &results.checks {
-        file.push((
-            identity_fields(&results.plan, total.cell, None),
-            CheckRow::new(total),
-        ))?;
+        file.push((identity.fields(total.cell, None), CheckRow::new(total)))?;
     }
     file.into_file()?.commit()
 }

@@ -14,4 +14,5 @@ mod results;
 mod run;
 
 pub use files::{EventFiles, RunTables, logs_tables, write_checks};
+pub use plan::Identity;
 pub use reference::output_reference;

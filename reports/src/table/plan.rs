@@ -1,7 +1,6 @@
 //! The columns that depend on the plan.
 
 use isrlab_runner::Plan;
-use isrlab_runner::folder::CommandKind;
 use isrlab_scenarios::Axis;
 use isrlab_sim::summary::METRICS;
 
@@ -16,25 +15,47 @@ pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<&s
         .collect()
 }
 
-/// Returns the values of the [`identity_columns`] of a run, a cell, or the whole command.
-pub(crate) fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
-    let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
-        text_field(cell.map_or("", |_| text))
-    });
-    let mut fields = vec![
-        text_field(plan.scenario.name()),
-        of_cell(plan.profile(number).name()),
-    ];
-    fields.extend(seed.map(|seed| seed.to_string()));
-    if plan.kind == CommandKind::Sweep {
-        fields.insert(0, of_cell(&number.to_string()));
-        fields.extend(
-            plan.point(number)
-                .iter()
-                .map(|(axis, value)| of_cell(axis.values()[*value].in_column())),
-        );
+/// The leading columns of a command's tables.
+#[derive(Clone, Copy)]
+pub struct Identity<'a> {
+    pub(super) plan: &'a Plan,
+    /// `None` if the tables do not number the cells.
+    pub(super) axes: Option<&'a [Axis]>,
+}
+
+impl<'a> Identity<'a> {
+    /// Identifies a row by its scenario, profile and seed.
+    pub fn by_profile(plan: &'a Plan) -> Self {
+        Identity { plan, axes: None }
     }
-    fields
+
+    /// Also gives the number of the cell, and the value of each varied key.
+    pub fn by_cell(plan: &'a Plan) -> Self {
+        let axes = Some(plan.axes.as_slice());
+        Identity { plan, axes }
+    }
+
+    /// Returns the values of the [`identity_columns`] of a run, a cell, or the whole command.
+    pub(super) fn fields(self, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
+        let plan = self.plan;
+        let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
+            text_field(cell.map_or("", |_| text))
+        });
+        let mut fields = vec![
+            text_field(plan.scenario.name()),
+            of_cell(plan.profile(number).name()),
+        ];
+        fields.extend(seed.map(|seed| seed.to_string()));
+        if self.axes.is_some() {
+            fields.insert(0, of_cell(&number.to_string()));
+            fields.extend(
+                plan.point(number)
+                    .iter()
+                    .map(|(axis, value)| of_cell(axis.values()[*value].in_column())),
+            );
+        }
+        fields
+    }
 }
 
 /// Returns the metrics that do not apply to the plan's cluster, and the columns of the varied keys.

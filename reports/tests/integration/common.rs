@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, RunTables, write_checks};
+use isrlab_reports::table::{EventFiles, Identity, RunTables, write_checks};
 use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{
     Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
@@ -146,10 +146,19 @@ fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
 
 fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Sync)) -> Report {
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
-    let mut folder = Folder::claim(lab.path(), Manifest::of(plan), false).unwrap();
+    let mut folder = Folder::claim(lab.path(), Manifest::of(plan, String::new()), false).unwrap();
     let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
-    let events = (plan.kind == CommandKind::Replay).then_some(EventFiles { plan, parts: &path });
-    let mut parts = Parts::open(plan, &path, control(&stop)).unwrap();
+    let is_replay = plan.kind == CommandKind::Replay;
+    let identity = if is_replay {
+        Identity::by_profile(plan)
+    } else {
+        Identity::by_cell(plan)
+    };
+    let events = is_replay.then_some(EventFiles {
+        identity,
+        parts: &path,
+    });
+    let parts = Parts::open(plan, &path, control(&stop)).unwrap();
     let ran = parts.run(&|cell, seed, _| {
         let Some(events) = &events else {
             return Ok(Some(run(cell, seed, &mut NoObserver).record));
@@ -166,10 +175,15 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
         Ok(Some(record))
     });
     ran.unwrap();
-    let mut tables = RunTables::create(&mut folder, plan, events.as_ref()).unwrap();
-    let results = parts.results(|record| tables.add(record)).unwrap();
+    let mut tables = RunTables::create(&mut folder, identity, events.as_ref()).unwrap();
+    let records = parts.records().map(|record| tables.add(record?));
+    let results = if is_replay {
+        Results::of(plan, records).unwrap()
+    } else {
+        Results::of_sweep(plan, records).unwrap()
+    };
     tables.commit().unwrap();
-    write_checks(&mut folder, &results).unwrap();
+    write_checks(&mut folder, identity, &results).unwrap();
     let mut observed = observed.into_inner().unwrap();
     observed.retain(|run| run.record.seed == results.worst_cell().unwrap().worst_seed);
     observed.sort_by_key(|run| run.record.cell);
@@ -179,7 +193,11 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
         std::fs::write(folder.file(&name), svg).unwrap();
     }
     Report {
-        document: document::runs(&results, &details, &figures, None),
+        document: if is_replay {
+            document::replay(&results, &details, &figures, None)
+        } else {
+            document::sweep(&results, &figures, None)
+        },
         figures,
         results,
         folder: lab,

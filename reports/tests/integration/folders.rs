@@ -9,7 +9,8 @@ use isrlab_runner::{ExitCode, RunError};
 use crate::common::{assert_has, plan};
 
 fn claim(path: &Path) -> Result<Folder, RunError> {
-    Folder::claim(path, Manifest::of(&plan(&["pre-4485"], 1)), true)
+    let manifest = Manifest::of(&plan(&["pre-4485"], 1), String::new());
+    Folder::claim(path, manifest, true)
 }
 
 #[test]

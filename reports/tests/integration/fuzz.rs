@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use isrlab_runner::folder::CommandKind;
-use isrlab_runner::{Plan, Seeds, Status};
+use isrlab_reports::document;
+use isrlab_runner::fuzz::Fuzzer;
+use isrlab_runner::{Parts, Plan, Results, Seeds, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::properties::Property;
 use serde_json::json;
 
-use crate::common::run;
+use crate::common::control;
 
 const TEXT: &str = r#"title = "small"
 duration = "20s"
@@ -28,32 +29,31 @@ kinds = ["crash", "pause"]
 "faults.max" = 4
 "#;
 
-fn plan(text: &str, count: u64, threads: usize) -> Plan {
-    Plan {
-        kind: CommandKind::Fuzz,
-        seeds: Seeds { first: 5, count },
-        threads,
-        ..Plan::replay(Scenario::parse(text, "small.toml").unwrap(), "small.toml")
-    }
+fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> Results {
+    let mut plan = Plan::replay(Scenario::parse(text, "small.toml").unwrap(), "small.toml");
+    (plan.seeds, plan.threads) = (Seeds { first: 5, count }, threads);
+    let fuzzer = Fuzzer::new(plan, budget, true);
+    let (lab, stop) = (tempfile::tempdir().unwrap(), false.into());
+    let parts = Parts::open(&fuzzer.plan, lab.path(), control(&stop)).unwrap();
+    fuzzer.run(&parts).unwrap()
 }
 
 #[test]
 fn a_budget_gives_the_results_of_a_number_of_seeds() {
     // Thin runs, some of which are repeated as written.
     let text = &(TEXT.replace("1/s", "30/s") + "[[expect]]\nthat = 'e'\nholds = 'isr_shrinks < 2'");
-    let mut with_budget = plan(text, 1, 3);
-    with_budget.set_budget(Duration::from_millis(100));
-    let timed = run(&with_budget);
-    assert!(timed.results.is_complete());
-    let counted = run(&plan(text, timed.results.plan.seeds.count, 1));
-    assert_eq!(json!(timed.results), json!(counted.results));
-    assert_eq!(timed.document.text(), counted.document.text());
+    let timed = search(text, 1, 3, Some(Duration::from_millis(100)));
+    assert!(timed.is_complete());
+    let counted = search(text, timed.plan.seeds.count, 1, None);
+    assert_eq!(json!(timed), json!(counted));
+    let text = |results| document::search(results, None).text();
+    assert_eq!(text(&timed), text(&counted));
 }
 
 #[test]
 fn slow_starts_leave_time_to_test_recovery() {
     let brokers = "broker = [{ id = 1, startup.time = \"90s\" }, { id = 2, recovery.time = \"90s\" }, { id = 3 }]";
-    let mut results = run(&plan(&TEXT.replace("brokers = 3", brokers), 10, 2)).results;
+    let mut results = search(&TEXT.replace("brokers = 3", brokers), 10, 2, None);
     results.checks.retain(|it| {
         it.check.name == Property::Recovers.name() && it.check.status > Status::NotTested
     });

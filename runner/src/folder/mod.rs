@@ -23,9 +23,10 @@ const MADE_BY: &str = "isrlab";
 /// The prefix of temporary files.
 const TEMPORARY_PREFIX: &str = ".isrlab-";
 
-/// A command that writes a folder of results.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A command that writes a folder of results. It labels files and documents; shared code does not branch on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum CommandKind {
     /// One scenario under each profile and seed.
     Replay,
@@ -39,20 +40,6 @@ pub enum CommandKind {
     Logs,
     /// A scenario on real brokers.
     Reproduce,
-}
-
-impl CommandKind {
-    /// Returns the subcommand of `isrlab`.
-    pub fn name(self) -> &'static str {
-        match self {
-            CommandKind::Replay => "replay",
-            CommandKind::Sweep => "sweep",
-            CommandKind::Fuzz => "fuzz",
-            CommandKind::Check => "check",
-            CommandKind::Logs => "logs",
-            CommandKind::Reproduce => "reproduce",
-        }
-    }
 }
 
 /// The content of `manifest.json`.
@@ -90,10 +77,10 @@ impl Manifest {
     }
 
     /// Creates the manifest of an unfinished plan, with the digest that lets it resume.
-    pub fn of(plan: &Plan) -> Self {
+    pub fn of(plan: &Plan, command: String) -> Self {
         Manifest {
             plan_sha256: Some(digest(plan.to_json().as_bytes())),
-            ..Manifest::new(plan.kind, plan.scenario.name(), plan.command())
+            ..Manifest::new(plan.kind, plan.scenario.name(), command)
         }
     }
 
@@ -125,6 +112,19 @@ impl Folder {
     /// If the folder is in use, or has files but no manifest. Without `force`, also if it holds the results of another
     /// command or scenario, or the finished runs of another, unfinished plan.
     pub fn claim(path: &Path, manifest: Manifest, force: bool) -> Result<Self, RunError> {
+        Folder::claim_or_advise(path, manifest, force, "replace them with --force")
+    }
+
+    /// Like [`claim`](Self::claim), for a command without `--force`.
+    ///
+    /// # Errors
+    /// The same. `advice` says what to do about other results.
+    pub fn claim_or_advise(
+        path: &Path,
+        manifest: Manifest,
+        force: bool,
+        advice: &str,
+    ) -> Result<Self, RunError> {
         let refuse = |problem: &str| {
             Err(RunError::refused(format!(
                 "{} {problem}, or choose another folder with --out",
@@ -170,10 +170,6 @@ impl Folder {
                     "unfinished results"
                 } else {
                     "results"
-                };
-                let advice = match new.kind {
-                    CommandKind::Check => "remove them",
-                    _ => "replace them with --force",
                 };
                 return refuse(&format!(
                     "holds the {what} of `{}`; nothing was changed: {advice}",

@@ -7,6 +7,7 @@
 //! Most seeds of a user's cluster run [thin](super::thin), and as written only if that could change the result.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Instant;
 
 use isrlab_scenarios::file::Fuzz;
@@ -20,8 +21,8 @@ use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
 use crate::{
-    Cell, Check, CheckKind, CheckTotal, Control, Finding, Outcome, Plan, RunError, Sampling,
-    Status, parallel, run,
+    Cell, Check, CheckKind, CheckTotal, Control, Finding, Finished, Outcome, Parts, Plan, RunError,
+    Sampling, Status, parallel, run,
 };
 
 /// The number of seeds between two updates of the corpus.
@@ -193,8 +194,8 @@ pub fn is_counter(check: &Check) -> bool {
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Campaign {
-    pub runs: usize,
+pub struct Campaign {
+    pub(super) runs: usize,
     pub(super) runs_failed: u64,
     pub(super) checks: Vec<CheckTotal>,
     pub(super) examples: Vec<Example>,
@@ -207,6 +208,30 @@ pub(crate) struct Campaign {
     batches: usize,
 }
 
+impl Finished for Campaign {
+    fn sizes(plan: &Plan) -> (usize, usize) {
+        (CAMPAIGN_SEEDS, plan.seeds.count as usize)
+    }
+
+    fn count(&self) -> usize {
+        self.runs
+    }
+
+    fn resume(
+        &mut self,
+        parts: &Parts<'_, Self>,
+        runs: Range<usize>,
+        deadline: Instant,
+    ) -> Result<(), RunError> {
+        while self.runs < runs.len() && parts.may_start(deadline) {
+            let before = self.runs;
+            self.advance(parts.plan, &runs, parts.control, deadline, Self::simulate)?;
+            parts.report(self.runs - before, 0);
+        }
+        Ok(())
+    }
+}
+
 impl Campaign {
     pub(super) fn states(&self) -> impl Iterator<Item = u32> {
         self.discoveries
@@ -215,17 +240,16 @@ impl Campaign {
             .map(|visit| visit.state)
     }
 
-    /// Continues to the end of the batch, to `runs_max` runs, or to the deadline. `first_run` is the campaign's first run in the plan.
-    pub(crate) fn advance(
+    /// Continues to the end of the batch, to the end of `runs`, or to the deadline. `runs` starts with the campaign.
+    fn advance(
         &mut self,
         plan: &Plan,
-        first_run: usize,
-        runs_max: usize,
+        runs: &Range<usize>,
         control: Control<'_>,
         deadline: Instant,
         simulate: Simulate,
     ) -> Result<(), RunError> {
-        let (number, first_seed) = plan.run(first_run);
+        let (number, first_seed) = plan.run(runs.start);
         let generator = generator(plan, number);
         self.update_corpus(&generator, first_seed)
             .map_err(|error| RunError::refused(describe(&error)))?;
@@ -238,7 +262,7 @@ impl Campaign {
             let simulate = |cell: &Cell| simulate(campaign, plan, cell, control);
             Attempt::new(draw, simulate, &limits, wants_thin)
         };
-        let count = runs_max.min((self.batches + 1) * BATCH_SEEDS) - self.runs;
+        let count = runs.len().min((self.batches + 1) * BATCH_SEEDS) - self.runs;
         let runs = parallel(plan.threads, count, |offset| {
             if control.is_stopped() || (offset > 0 && Instant::now() >= deadline) {
                 return Ok(None);
@@ -405,7 +429,7 @@ impl Campaign {
     }
 
     /// Returns the checks and the discoveries of one scenario; `None` after an interrupt.
-    pub(crate) fn simulate(
+    fn simulate(
         &self,
         plan: &Plan,
         cell: &Cell,
@@ -479,7 +503,7 @@ mod tests {
     use isrlab_sim::properties::Property;
 
     use super::*;
-    use crate::folder::CommandKind;
+    use crate::fuzz::Fuzzer;
     use crate::{Results, Seeds};
 
     const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
@@ -493,7 +517,6 @@ fuzz.kinds = ['crash', 'pause']";
 
     fn search_in(text: &str, simulate: Simulate) -> Results {
         let plan = Plan {
-            kind: CommandKind::Fuzz,
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
             strict: true,
@@ -508,9 +531,10 @@ fuzz.kinds = ['crash', 'pause']";
             Instant::now() + Duration::from_secs(600),
         );
         campaign
-            .advance(&plan, 0, 5, control, deadline, simulate)
+            .advance(&plan, &(0..5), control, deadline, simulate)
             .unwrap();
-        crate::fuzz::results(&plan, [Ok((0, campaign))].into_iter()).unwrap()
+        let fuzzer = Fuzzer::new(plan, None, true);
+        fuzzer.add_up([Ok((0, campaign))].into_iter()).unwrap()
     }
 
     fn has(results: &Results, name: &str) -> bool {

@@ -11,11 +11,9 @@ mod search;
 mod thin;
 
 pub use campaign::{
-    AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, CUT_SHORT, Example, PANIC, THIN_FINDING, THIN_REFUSED,
-    is_counter,
+    AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, CUT_SHORT, Campaign, Example, PANIC, THIN_FINDING,
+    THIN_REFUSED, is_counter,
 };
-pub(crate) use campaign::{Campaign, check};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};
-pub use search::Search;
-pub(crate) use search::results;
+pub use search::{Fuzzer, Search};

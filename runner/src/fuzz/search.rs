@@ -1,13 +1,27 @@
-//! Adds up the campaigns of a search.
+//! Runs the campaigns of a search, and adds them up.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::Profile;
 use serde::Serialize;
 
-use super::campaign::{Campaign, Example, FAILS, THIN, THIN_FINDING, generator};
-use crate::{CellResult, Check, CheckKind, CheckTotal, Finding, Plan, Results, RunError, Status};
+use super::campaign::{
+    BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, Example, FAILS, THIN, THIN_FINDING, check, generator,
+};
+use crate::folder::CommandKind;
+use crate::parts::SAVE_INTERVAL;
+use crate::plan::RUNS_MAX;
+use crate::{
+    CellResult, Check, CheckKind, CheckTotal, Control, Finding, Finished, Parts, Plan, Results,
+    RunError, Status, options,
+};
+
+const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
+                                 with `fault(…)`, `at`, `violates` or expected events";
 
 /// The results that only a search has.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -22,60 +36,174 @@ pub struct Search {
     pub conditions_never_reached: Vec<&'static str>,
     /// For each finding, the runs with the lowest seeds. The most serious finding comes first.
     pub examples: Vec<Example>,
+    /// Whether it was interrupted within its budget. The seeds of its plan are then only an upper limit.
+    #[serde(skip)]
+    pub has_budget_left: bool,
 }
 
-/// `campaigns` are in order, each with the number of its cell.
-pub(crate) fn results(
-    plan: &Plan,
-    campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
-) -> Result<Results, RunError> {
-    let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
-    let (mut examples, mut states) = (Vec::new(), BTreeSet::new());
-    for campaign in campaigns {
-        let (number, campaign) = campaign?;
-        let (cell, totals) = &mut cells[number];
-        cell.cell = number;
-        cell.runs += campaign.runs as u64;
-        cell.runs_failed += campaign.runs_failed;
-        states.extend(campaign.states().map(AbstractState));
-        campaign
-            .checks
-            .into_iter()
-            .for_each(|total| total.add_to(totals));
-        campaign
-            .examples
-            .into_iter()
-            .for_each(|example| example.add_to(&mut examples));
-    }
-    let mut results = Results::new(plan);
-    for (mut cell, mut totals) in cells {
-        let worst = totals
-            .iter()
-            .min_by_key(|total| std::cmp::Reverse(total.outcome));
-        cell.worst_seed = worst
-            .and_then(|total| total.seed)
-            .unwrap_or(plan.seeds.first);
-        for check in gaps(plan, cell.cell, &totals) {
-            CheckTotal::new(check, plan.strict).add_to(&mut totals);
+/// A plan whose seeds draw random scenarios, with the options that only `isrlab fuzz` has.
+#[derive(Clone, Debug)]
+pub struct Fuzzer {
+    /// With a budget, its seeds are only an upper limit.
+    pub plan: Plan,
+    /// The wall time after which no new seed starts.
+    pub budget: Option<Duration>,
+    /// `false` with `--no-shrink`: examples are saved only as they were found.
+    pub shrinks: bool,
+}
+
+impl Fuzzer {
+    /// Turns a replay into a search. A budget replaces its number of seeds.
+    pub fn new(mut plan: Plan, budget: Option<Duration>, shrinks: bool) -> Self {
+        plan.kind = CommandKind::Fuzz;
+        if budget.is_some() {
+            let seeds_left = (u64::MAX - plan.seeds.first).saturating_add(1);
+            plan.seeds.count = seeds_left.min((RUNS_MAX / plan.profiles.len()) as u64);
         }
-        results.add_cell(cell, totals);
+        Fuzzer {
+            plan,
+            budget,
+            shrinks,
+        }
     }
-    let never_reached = Condition::ALL
-        .iter()
-        .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
-    let thin = results
-        .checks
-        .iter()
-        .filter(|it| it.check.kind == CheckKind::Premise && it.check.name == THIN);
-    let runs_thin = thin.map(|it| it.runs).sum();
-    results.search = Some(Search {
-        runs_as_written: results.runs_finished - runs_thin,
-        runs_thin,
-        states: states.len(),
-        conditions_never_reached: never_reached.map(|condition| condition.name()).collect(),
-        examples,
-    });
-    Ok(results.finish())
+
+    /// Returns the `isrlab fuzz` that repeats the search.
+    pub fn command(&self) -> String {
+        let plan = &self.plan;
+        let command = plan.command(&[
+            options("--seed", [plan.seeds.first]),
+            match self.budget.map(|it| it.as_millis() as u64) {
+                Some(ms) => options("--budget", [SimDuration::from_millis(ms)]),
+                None => options("--seeds", [plan.seeds.count]),
+            },
+            plan.gate_options(),
+            if self.shrinks { "" } else { " --no-shrink" }.to_owned(),
+        ]);
+        if plan.profiles.iter().cloned().eq(Profile::all()) {
+            let each = options("--profile", plan.profiles.iter().map(Profile::name));
+            return command.replace(&each, " --all-profiles");
+        }
+        command
+    }
+
+    /// Like [`Plan::check`], with a few random scenarios for each profile.
+    ///
+    /// # Errors
+    /// If an option is invalid, or the settings contradict the random ones.
+    pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
+        self.plan.check_with(control, |it| check(&self.plan, it))
+    }
+
+    /// Does the missing runs on this machine, until an interrupt or the end of the budget, and adds up all runs.
+    ///
+    /// The threads share one campaign at a time. The profiles take turns, so that all have the same seeds when a budget ends.
+    ///
+    /// # Errors
+    /// If a scenario cannot be drawn, or a part cannot be read or saved.
+    pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
+        let (plan, budget, started) = (&self.plan, self.budget, Instant::now());
+        let campaigns = parts.count() / plan.cells();
+        for index in (0..campaigns).take_while(|_| !parts.control.is_stopped()) {
+            let open = (0..plan.cells()).map(|cell| parts.load(cell * campaigns + index));
+            let mut open: Vec<_> = open.collect::<Result<_, _>>()?;
+            let save = |open: &[_]| open.iter().try_for_each(|part| parts.save(part));
+            let (mut seeds, seeds_max) = (0, parts.runs(index).len());
+            let mut deadline = Instant::now() + SAVE_INTERVAL;
+            while !parts.control.is_stopped() {
+                seeds = open.iter().map(|it| it.finished.runs).fold(seeds, Ord::max);
+                if let Some(part) = open.iter_mut().find(|it| it.finished.runs < seeds) {
+                    let run = parts.runs(part.number).start;
+                    part.finished.resume(parts, run..run + seeds, deadline)?;
+                } else if seeds == seeds_max {
+                    break;
+                } else if seeds > 0 && budget.is_some_and(|it| started.elapsed() >= it) {
+                    save(&open)?;
+                    // The results are those of a search with this number of seeds.
+                    let mut plan = plan.clone();
+                    plan.seeds.count = (index * CAMPAIGN_SEEDS + seeds) as u64;
+                    return Fuzzer::new(plan, None, self.shrinks).results(parts);
+                } else {
+                    // Short turns keep a search of slow runs within its budget.
+                    let turn = budget.map_or(BATCH_SEEDS, |_| (seeds / 16).max(plan.threads));
+                    seeds = seeds_max.min(seeds + turn.min(BATCH_SEEDS - seeds % BATCH_SEEDS));
+                }
+                if Instant::now() >= deadline {
+                    save(&open)?;
+                    deadline = Instant::now() + SAVE_INTERVAL;
+                }
+            }
+            save(&open)?;
+        }
+        self.results(parts)
+    }
+
+    /// Adds up the finished runs.
+    ///
+    /// # Errors
+    /// If a part cannot be read.
+    pub fn results(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
+        self.add_up((0..parts.count()).map(|number| {
+            let (cell, _) = parts.plan.run(parts.runs(number).start);
+            Ok((cell, parts.load(number)?.finished))
+        }))
+    }
+
+    /// `campaigns` are in order, each with the number of its cell.
+    pub(super) fn add_up(
+        &self,
+        campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
+    ) -> Result<Results, RunError> {
+        let plan = &self.plan;
+        let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
+        let (mut examples, mut states) = (Vec::new(), BTreeSet::new());
+        for campaign in campaigns {
+            let (number, campaign) = campaign?;
+            let (cell, totals) = &mut cells[number];
+            cell.cell = number;
+            cell.runs += campaign.runs as u64;
+            cell.runs_failed += campaign.runs_failed;
+            states.extend(campaign.states().map(AbstractState));
+            campaign
+                .checks
+                .into_iter()
+                .for_each(|total| total.add_to(totals));
+            campaign
+                .examples
+                .into_iter()
+                .for_each(|example| example.add_to(&mut examples));
+        }
+        let mut results = Results::new(plan, self.command());
+        for (mut cell, mut totals) in cells {
+            let worst = totals
+                .iter()
+                .min_by_key(|total| std::cmp::Reverse(total.outcome));
+            cell.worst_seed = worst
+                .and_then(|total| total.seed)
+                .unwrap_or(plan.seeds.first);
+            for check in gaps(plan, cell.cell, &totals) {
+                CheckTotal::new(check, plan.strict).add_to(&mut totals);
+            }
+            results.add_cell(cell, totals);
+        }
+        let never_reached = Condition::ALL
+            .iter()
+            .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
+        let thin = results
+            .checks
+            .iter()
+            .filter(|it| it.check.kind == CheckKind::Premise && it.check.name == THIN);
+        let runs_thin = thin.map(|it| it.runs).sum();
+        results.search = Some(Search {
+            runs_as_written: results.runs_finished - runs_thin,
+            runs_thin,
+            states: states.len(),
+            conditions_never_reached: never_reached.map(|condition| condition.name()).collect(),
+            examples,
+            has_budget_left: self.budget.is_some(),
+        });
+        let untested = results.untested(results.unchecked(), |_| DROPPED_BY_SEARCH.to_owned());
+        Ok(results.finish(self.budget.is_none().then(|| plan.runs()), untested))
+    }
 }
 
 /// Returns a check with the status `NotTested` for everything that the runs of a cell should have reached.

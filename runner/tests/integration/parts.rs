@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
-use isrlab_runner::folder::CommandKind;
+use isrlab_runner::fuzz::{Campaign, Fuzzer};
 use isrlab_runner::{
-    Control, ExitCode, Parts, Plan, Progress, RunError, Seeds, parallel, run_unobserved,
+    Control, ExitCode, Parts, Plan, Progress, Results, RunError, Seeds, parallel, run_unobserved,
 };
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
@@ -25,7 +25,6 @@ const TEXT: &str = "
 /// Returns a sweep under two profiles, with `count` seeds.
 pub(crate) fn plan(vary: &[&str], count: u64) -> Plan {
     Plan {
-        kind: CommandKind::Sweep,
         axes: vary.iter().map(|axis| axis.parse().unwrap()).collect(),
         seeds: Seeds { first: 1, count },
         ..Plan::replay(Scenario::parse(TEXT, "t.toml").unwrap(), "t.toml")
@@ -47,7 +46,7 @@ fn an_interrupted_plan_repeats_no_run() {
     for (stop_at, threads) in [(1, 1), (20, 3), (129, 2), (258, 2)] {
         plan.threads = threads;
         let stop = AtomicBool::new(false);
-        let mut parts = Parts::open(&plan, lab.path(), control(&stop)).unwrap();
+        let parts = Parts::open(&plan, lab.path(), control(&stop)).unwrap();
         assert_eq!(parts.runs_resumed, runs.load(Relaxed));
         let ran = parts.run(&|cell, seed, keep_going| {
             Ok(keep_going(SimTime::ZERO).then(|| {
@@ -55,7 +54,8 @@ fn an_interrupted_plan_repeats_no_run() {
                 run_unobserved(cell, seed, &mut |_| true).unwrap().unwrap()
             }))
         });
-        let results = ran.and_then(|()| parts.results(|_| Ok(()))).unwrap();
+        ran.unwrap();
+        let results = Results::of(&plan, parts.records()).unwrap();
         assert_eq!(results.runs_finished, runs.load(Relaxed) as u64);
         let code = if stop_at < plan.runs() {
             ExitCode::Inconclusive
@@ -77,7 +77,7 @@ fn progress_reaches_the_total() {
         progress: &|progress| *last.lock().unwrap() = *progress,
     };
     let plan = plan(&[], 2);
-    let mut parts = Parts::open(&plan, lab.path(), control).unwrap();
+    let parts = Parts::open(&plan, lab.path(), control).unwrap();
     parts.run(&run_unobserved).unwrap();
     let last = *last.lock().unwrap();
     assert_eq!([last.runs, last.runs_done], [4; 2]);
@@ -89,13 +89,21 @@ fn a_refused_run_is_bad_input_and_names_its_cell() {
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let mut plan = plan(&[], 3);
     plan.profiles.truncate(1);
-    let mut parts = Parts::open(&plan, lab.path(), control(&stop)).unwrap();
+    let parts = Parts::open(&plan, lab.path(), control(&stop)).unwrap();
     let error = parts
         .run(&|_, _, _| Err(RunError::refused("why")))
         .unwrap_err();
     assert_eq!(error.exit_code(), ExitCode::BadInput);
     let text = error.to_string();
     assert!(text.contains("pre-4485") && text.contains("why"), "{text}");
+}
+
+#[test]
+fn results_end_before_the_first_task_without_one() {
+    for threads in [1, 2, 7] {
+        let results = parallel(threads, usize::MAX, |it| Ok((it != 100).then_some(it)));
+        assert_eq!(results.unwrap(), Vec::from_iter(0..100));
+    }
 }
 
 #[test]
@@ -112,7 +120,6 @@ fn a_panic_in_one_thread_reaches_the_caller() {
 fn a_campaign_is_saved_while_it_runs() {
     let (lab, stop) = (tempfile::tempdir().unwrap(), &AtomicBool::new(false));
     let plan = Plan {
-        kind: CommandKind::Fuzz,
         seeds: Seeds {
             first: 5,
             count: 1_024,
@@ -120,14 +127,14 @@ fn a_campaign_is_saved_while_it_runs() {
         threads: 1,
         ..Plan::replay(isrlab_runner::fuzz::random_cluster(), "random")
     };
-    let progress = &|_: &_| match Parts::open(&plan, lab.path(), control(stop))
+    let progress = &|_: &_| match Parts::<Campaign>::open(&plan, lab.path(), control(stop))
         .unwrap()
         .runs_resumed
     {
         0 => std::thread::sleep(Duration::from_secs(2)),
         _ => stop.store(true, Relaxed),
     };
-    let mut parts = Parts::open(&plan, lab.path(), Control { stop, progress }).unwrap();
-    parts.run(&run_unobserved).unwrap();
+    let parts = Parts::open(&plan, lab.path(), Control { stop, progress }).unwrap();
+    Fuzzer::new(plan.clone(), None, true).run(&parts).unwrap();
     assert!(stop.load(Relaxed));
 }

@@ -2,14 +2,13 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::folder::CommandKind::Reproduce;
 use isrlab_runner::{
     CheckKind, CheckTotal, Finding, NOT_OBSERVED, ONLY_IF, Outcome, Plan, Results, Status,
 };
 use itertools::Itertools;
 
-use super::headline::NAMED_MAX;
-use crate::document::{self, Block, Item};
+use super::NAMED_MAX;
+use crate::document::{self, Block, Item, Section};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed};
 use crate::wording::{clause, evidence};
@@ -18,6 +17,11 @@ use crate::wording::{clause, evidence};
 const QUOTED_MAX: usize = 4;
 /// Replaces the premise of each guarantee that was never evaluated.
 const NO_PREMISE: &str = "checks.csv has the premises";
+pub(crate) const HOW_TO_RESUME: &str =
+    "The same command continues the runs, unless it writes no files.";
+
+/// Returns the evidence of a check in one cell, and the name of that cell. Either may be empty.
+type Quote = fn(&Results, &CheckTotal) -> (String, String);
 
 /// Groups the same check in different cells, the worst first.
 fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec<&CheckTotal>> {
@@ -80,17 +84,15 @@ pub(crate) fn is_brief(results: &Results) -> bool {
     has_true_summary(results) && plan.seeds.count == 1 && problems(results).iter().all(has_column)
 }
 
-pub(crate) fn blocks(results: &Results) -> Vec<Block> {
-    let problems = problems(results);
-    // A search has a table of its findings.
-    let listed_here = problems.iter().filter(|totals| {
-        results.search.is_none()
-            || totals[0].check.status < Status::Allowed
-            || totals[0].outcome == Outcome::Bug
-    });
-    let mut items = listed_here
-        .map(|totals| item(results, totals))
-        .collect_vec();
+pub(crate) fn section(has_title_in_text: bool, blocks: impl Iterator<Item = Block>) -> Section {
+    Section {
+        has_title_in_text,
+        ..Section::new("checks", "Checks", blocks)
+    }
+}
+
+pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quote) -> Block {
+    let mut items = Vec::from_iter(problems.iter().map(|it| item(results, it, quote)));
     // One cause often violates several properties, and one change skips several expectations.
     for index in (1..items.len()).rev() {
         let earlier = items[index - 1].details.clone();
@@ -98,6 +100,17 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
             .details
             .retain(|detail| !(earlier.contains(detail) && detail.ends_with('.')));
     }
+    Block::Items(items)
+}
+
+/// Counts the checks that held, and names the untested ones. `advice` is shown if runs are missing.
+pub(crate) fn tally(
+    results: &Results,
+    is_example: bool,
+    advice: Option<&str>,
+    quote: Quote,
+) -> [Block; 2] {
+    let problems = problems(results);
     let is_clean = |total: &CheckTotal| {
         problems
             .iter()
@@ -139,14 +152,13 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
             });
             (reasons.unique().join(", or "), &totals[0].check.name)
         });
-    // An introductory example has room for a hint, but not for the names.
-    let is_example = has_true_summary(results);
     let describe = |(reason, names): (String, Vec<&String>)| match reason.as_str() {
         NOT_OBSERVED => format!("{} properties ({reason}; see checks.csv)", names.len()),
         NO_PREMISE if names.len() > NAMED_MAX => format!("{} guarantees ({reason})", names.len()),
         _ => format!("{} ({reason})", listed(names)),
     };
     let untested = untested.collect_vec();
+    // An introductory example has room for a hint, but not for the names.
     let untested = if is_example && !untested.is_empty() {
         counted(untested.len(), "guarantee")
     } else {
@@ -160,20 +172,14 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
         results.model_violation().map(|(profile, violation)| {
             format!("Under {profile}, the run repeats the model's, in which {violation}.")
         }),
-        (!results.is_complete() && results.plan.kind != Reproduce)
-            .then(|| "The same command continues the runs, unless it writes no files.".to_owned()),
+        advice.filter(|_| !results.is_complete()).map(str::to_owned),
     ];
     let own = held.iter().filter(|totals| totals[0].check.kind.is_users());
-    vec![
-        if is_brief(results) {
-            Block::on_page([Block::Items(items)])
-        } else {
-            Block::Items(items)
-        },
+    [
         Block::Note(sentences.into_iter().flatten().join(" ")),
         Block::collapsed(
             "Expectations and invariants that held",
-            [Block::items(own.map(|totals| item(results, totals)))],
+            [Block::items(own.map(|totals| item(results, totals, quote)))],
         ),
     ]
 }
@@ -209,7 +215,29 @@ fn untested_by_rules(results: &Results) -> Vec<String> {
     sentences.collect()
 }
 
-fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
+/// Omits the separator if a part is empty.
+pub(crate) fn joined(first: &str, separator: &str, second: &str) -> String {
+    let parts = [first, second].into_iter();
+    parts.filter(|it| !it.is_empty()).join(separator)
+}
+
+/// The [`Quote`] of simulated runs. It names one of several seeds.
+pub(crate) fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
+    let (seeds, runs) = (results.plan.seeds.count, total.runs);
+    let text = match (total.seed, evidence(&total.check)) {
+        (Some(seed), evidence) if seeds > 1 && total.check.status != Status::NotTested => {
+            format!("in {}; with seed {seed} {evidence}", counted(runs, "run"))
+        }
+        (Some(seed), evidence) if runs < seeds => {
+            let share = format!("in {runs} of {seeds} runs, such as seed {seed}");
+            joined(&share, "; ", &evidence)
+        }
+        (_, evidence) => evidence,
+    };
+    (text, joined(&total.profile, ", ", &total.settings))
+}
+
+fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
     let plan = &results.plan;
     let CheckTotal {
         check,
@@ -227,49 +255,13 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
     if check.violation.is_some() {
         text += &format!(": {}", check.sentence());
     }
-    let describe = |total: &CheckTotal| match (total.seed, evidence(&total.check)) {
-        (Some(_), evidence) if plan.seeds.count > 1 && plan.kind == Reproduce => {
-            let runs = format!("in {} of {} runs", total.runs, results.runs_finished);
-            [runs, evidence]
-                .iter()
-                .filter(|it| !it.is_empty())
-                .join("; ")
-        }
-        (Some(seed), evidence) if plan.seeds.count > 1 && check.status != Status::NotTested => {
-            format!(
-                "in {}; with seed {seed} {evidence}",
-                counted(total.runs, "run")
-            )
-        }
-        (Some(seed), evidence) if results.search.is_none() && total.runs < plan.seeds.count => {
-            let runs = format!(
-                "in {} of {} runs, such as seed {seed}",
-                total.runs, plan.seeds.count
-            );
-            [runs, evidence]
-                .iter()
-                .filter(|it| !it.is_empty())
-                .join("; ")
-        }
-        (_, evidence) => evidence,
-    };
-    let cell = |total: &CheckTotal| {
-        [&total.profile, &total.settings]
-            .into_iter()
-            .filter(|it| !it.is_empty() && plan.kind != Reproduce)
-            .join(", ")
-    };
     // The grid shows the other cells of a sweep.
     let quoted = totals
         .iter()
         .take(if plan.axes.is_empty() { usize::MAX } else { 1 });
-    let quoted = grouped(quoted.map(|total| (describe(total), cell(total))));
-    let lines = quoted.iter().take(QUOTED_MAX).map(|(evidence, cells)| {
-        [&listed(cells), evidence]
-            .into_iter()
-            .filter(|it| !it.is_empty())
-            .join(": ")
-    });
+    let quoted = grouped(quoted.map(|total| quote(results, total)));
+    let lines = quoted.iter().take(QUOTED_MAX);
+    let lines = lines.map(|(evidence, cells)| joined(&listed(cells), ": ", evidence));
     // The name of the only profile says nothing by itself.
     let lines = lines.filter(|line| plan.cells() > 1 || *line != totals[0].profile);
     let more = (quoted.len() > QUOTED_MAX)
@@ -291,8 +283,6 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
 pub(crate) fn has_true_summary(results: &Results) -> bool {
     let plan = &results.plan;
     results.outcome() <= Outcome::Tolerated
-        && results.search.is_none()
-        && plan.kind != Reproduce
         && plan.axes.is_empty()
         && plan.overrides().is_empty()
         && !plan.scenario.expectations().is_empty()

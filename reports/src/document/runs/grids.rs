@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::folder::CommandKind;
 use isrlab_runner::stats::wilson_interval;
 use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic};
 use isrlab_sim::summary::MetricId;
@@ -245,11 +244,11 @@ pub(crate) fn tally(results: &Results) -> Option<String> {
     (passing < all || checked == all).then(|| clause(passing, "pass"))
 }
 
-/// Says how often the runs of a passing cell can still fail; `None` unless a cell of a sweep passes.
+/// Says how often the runs of a passing cell can still fail; `None` unless a cell passes.
 pub(crate) fn failure_rate(results: &Results) -> Option<String> {
     let seeds = results.plan.seeds.count;
     let rate = share(wilson_interval(0, seeds)?.high);
-    (results.plan.kind == CommandKind::Sweep && results.cells.iter().any(passes)).then(|| {
+    results.cells.iter().any(passes).then(|| {
         format!(
             "A pass means that 0 of {} failed. The failure rate can be up to {rate} (95 % confidence).",
             counted(seeds, "seed")

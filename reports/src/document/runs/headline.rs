@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
     CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
     Statistic,
@@ -11,7 +10,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId::{self, *};
 use itertools::Itertools;
 
-use super::{checks, grids};
+use super::{NAMED_MAX, checks, grids};
 use crate::document::Verdict;
 use crate::grid::Grid;
 use crate::group::grouped;
@@ -20,8 +19,6 @@ use crate::wording;
 
 /// The number of clauses about checks and harms.
 const CLAUSES_MAX: usize = 2;
-/// More profiles than this are counted, not named.
-pub(crate) const NAMED_MAX: usize = 3;
 
 /// Results that are no harm: the metric, another that must be above 0, and the clause.
 #[rustfmt::skip]
@@ -65,80 +62,71 @@ struct Harm<'a> {
     cells: Vec<&'a CellResult>,
 }
 
+/// Returns the verdict of a replay or a sweep.
 pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     let results = grid.results;
-    let outcome = grid.results.outcome();
-    let (plan, mut harms) = (&results.plan, harms(results));
-    let has_loss = harms
-        .first()
-        .is_some_and(|it| it.metric == Some(RecordsLost));
-    let is_real_pass = plan.kind == CommandKind::Reproduce && outcome <= Outcome::Skipped;
-    let worst = worst_check(results, !harms.is_empty(), has_loss);
-    let mut clauses = Vec::from_iter(worst.filter(|_| !is_real_pass));
-    let mut remarks = Vec::new();
-    if results.search.is_some() {
-        remarks.extend(
-            clauses
-                .drain(..)
-                .filter(|_| outcome < Outcome::Failed && outcome > Outcome::Tolerated)
-                .map(|it| human::capitalized(&it) + "."),
-        );
-        clauses.push(super::search::headline(results));
-    } else if !results.cells.is_empty() && outcome != Outcome::NothingRan {
-        // The last clause is one in which the profiles differ, if there is any.
-        let room = CLAUSES_MAX - clauses.len();
-        if let Some(index) = harms
-            .iter()
-            .position(|it| it.cells.len() < results.cells.len())
-            .filter(|&index| index >= room && room > 1)
-        {
-            harms.swap(room - 1, index);
-        }
-        clauses.extend(harms.iter().take(room).map(|harm| match harm.metric {
-            Some(RecordsLost) => harm_clause(grid, harm) + &loss_causes(results),
-            _ => harm_clause(grid, harm),
-        }));
-        // A loss matters more than a check that does not fail the command.
-        if has_loss && outcome <= Outcome::Skipped {
-            clauses.rotate_left(CLAUSES_MAX - room);
-        }
-        if grid.keys.is_empty() {
-            let shown = harms
-                .iter()
-                .take(room)
-                .filter_map(|it| it.metric)
-                .collect_vec();
-            clauses.extend(fact(results, &shown, clauses.is_empty()));
-        }
-        if is_real_pass {
-            let first = if results.checks.iter().any(|it| it.check.violation.is_some()) {
-                "the settings allow each violation"
-            } else {
-                "no tested guarantee is violated"
-            };
-            clauses.insert(0, first.to_owned());
-            if harms.is_empty() {
-                clauses.push("no replica fell out of an ISR".to_owned());
-            }
-        } else if harms.is_empty()
-            && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
-        {
-            clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
-        }
+    let mut clauses = clauses(grid, worst_check(results));
+    if !has_harm(results)
+        && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
+    {
+        clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
     }
+    let mut remarks = Vec::new();
     if !grid.keys.is_empty() {
         clauses.splice(..0, grids::tally(results));
         remarks = grids::remarks(grid);
     } else if checks::has_true_summary(results) {
-        remarks = plan
-            .scenario
-            .file()
-            .summary()
-            .lines()
-            .map(String::from)
-            .collect();
+        let summary = results.plan.scenario.file().summary();
+        remarks.extend(summary.lines().map(String::from));
     }
-    remarks.extend(grids::failure_rate(results));
+    from_clauses(results.outcome(), &clauses, remarks)
+}
+
+pub(crate) fn has_harm(results: &Results) -> bool {
+    !harms(results).is_empty()
+}
+
+fn has_loss(harms: &[Harm<'_>]) -> bool {
+    harms.first().and_then(|it| it.metric) == Some(RecordsLost)
+}
+
+/// Returns the clause about the `worst` check, and those about the most serious harms and facts.
+pub(crate) fn clauses(grid: &Grid<'_>, worst: Option<String>) -> Vec<String> {
+    let (results, outcome) = (grid.results, grid.results.outcome());
+    let mut clauses = Vec::from_iter(worst);
+    if results.cells.is_empty() || outcome == Outcome::NothingRan {
+        return clauses;
+    }
+    let mut harms = harms(results);
+    // The last clause is one in which the profiles differ, if there is any.
+    let room = CLAUSES_MAX - clauses.len();
+    if let Some(index) = harms
+        .iter()
+        .position(|it| it.cells.len() < results.cells.len())
+        .filter(|&index| index >= room && room > 1)
+    {
+        harms.swap(room - 1, index);
+    }
+    clauses.extend(harms.iter().take(room).map(|harm| match harm.metric {
+        Some(RecordsLost) => harm_clause(grid, harm) + &loss_causes(results),
+        _ => harm_clause(grid, harm),
+    }));
+    // A loss matters more than a check that does not fail the command.
+    if has_loss(&harms) && outcome <= Outcome::Skipped {
+        clauses.rotate_left(CLAUSES_MAX - room);
+    }
+    if grid.keys.is_empty() {
+        let shown = harms
+            .iter()
+            .take(room)
+            .filter_map(|it| it.metric)
+            .collect_vec();
+        clauses.extend(fact(results, &shown, clauses.is_empty()));
+    }
+    clauses
+}
+
+pub(crate) fn from_clauses(outcome: Outcome, clauses: &[String], remarks: Vec<String>) -> Verdict {
     let headline = match outcome {
         Outcome::Bug => {
             "This is a bug in isrlab: a self-check failed. Do not trust these results".to_owned()
@@ -158,7 +146,8 @@ fn is_remark(total: &CheckTotal) -> bool {
 }
 
 /// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.
-fn worst_check(results: &Results, has_harm: bool, has_loss: bool) -> Option<String> {
+pub(crate) fn worst_check(results: &Results) -> Option<String> {
+    let harms = harms(results);
     let mut groups = checks::problems(results);
     groups.retain(|group| !is_remark(group[0]));
     let is_minor = |total: &CheckTotal| {
@@ -169,13 +158,13 @@ fn worst_check(results: &Results, has_harm: bool, has_loss: bool) -> Option<Stri
     };
     let mut groups = groups
         .iter()
-        .skip_while(|group| has_harm && is_minor(group[0]));
+        .skip_while(|group| !harms.is_empty() && is_minor(group[0]));
     let first = groups.next()?;
     let CheckTotal { outcome, check, .. } = first[0];
     let others = groups.filter(|group| group[0].outcome == *outcome).count();
     let remarks = [
         // The clause about a loss has its own causes.
-        (!check.cause.is_empty() && !has_loss).then(|| format!("cause: {}", check.cause)),
+        (!check.cause.is_empty() && !has_loss(&harms)).then(|| format!("cause: {}", check.cause)),
         (others > 0).then(|| format!("and {}", counted(others, "more check"))),
     ];
     let others = in_brackets("", remarks.into_iter().flatten());

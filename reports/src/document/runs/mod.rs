@@ -1,4 +1,4 @@
-//! The document of a replay, a sweep or a search.
+//! The documents of a replay and a sweep, and the sections that searches and real runs share with them.
 //!
 //! No sentence repeats a number of a table, except the headline. The table of [`HEADLINES`] chooses the metrics.
 
@@ -14,14 +14,15 @@ mod search;
 mod story;
 mod timestamps;
 
-use isrlab_runner::folder::{CommandKind, Folder};
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Plan, Results, Statistic, VERSION};
+use isrlab_runner::folder::Folder;
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic, VERSION};
 use isrlab_sim::summary::{METRICS, MetricId};
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 pub use real::reproduction;
+pub use search::search;
 use serde_json::json;
 
-use super::{Block, Cell, Document, Section, TableBuilder, non_empty};
+use super::{Block, Cell, Document, Section, TableBuilder, Verdict, non_empty};
 use crate::figure::Figure;
 use crate::grid::{Estimate, Grid};
 use crate::group::grouped;
@@ -42,23 +43,46 @@ const ALWAYS_SHOWN: [MetricId; 9] = [
     MetricId::RecordsAppended,
 ];
 const UNLABELLED_MAX: usize = 2;
+/// More profiles than this are counted, not named.
+const NAMED_MAX: usize = 3;
 /// The maximum number of rows in a table of details.
 const ROWS_MAX: usize = 20;
 
-/// Builds the document. `details` are those of a complete replay. Its `data` has only the findings.
-/// The caller adds the serialised `results` if it prints JSON.
-pub fn runs(
+/// Builds the document of `isrlab replay`. `details` are empty unless it is complete.
+pub fn replay(
     results: &Results,
     details: &Details,
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    let (plan, grid) = (&results.plan, Grid::new(results));
-    let mut sections = match plan.kind {
-        CommandKind::Fuzz => search::sections(results, folder),
-        _ if plan.axes.is_empty() => vec![Section::new("results", "Results", metrics(&grid))],
-        _ => grids::sections(&grid),
+    let grid = Grid::new(results);
+    let sections = vec![metrics(&grid, UNLABELLED_MAX)];
+    simulated(&grid, sections, details, figures, folder)
+}
+
+/// Builds the document of `isrlab sweep`.
+pub fn sweep(results: &Results, figures: &[Figure], folder: Option<&Folder>) -> Document {
+    let grid = Grid::new(results);
+    let sections = if results.plan.axes.is_empty() {
+        vec![metrics(&grid, usize::MAX)]
+    } else {
+        grids::sections(&grid)
     };
+    let mut document = simulated(&grid, sections, &Details::default(), figures, folder);
+    let remarks = &mut document.verdict.remarks;
+    remarks.extend(grids::failure_rate(results));
+    document
+}
+
+/// Builds a document about a written scenario. It starts with `sections`.
+fn simulated(
+    grid: &Grid<'_>,
+    mut sections: Vec<Section>,
+    details: &Details,
+    figures: &[Figure],
+    folder: Option<&Folder>,
+) -> Document {
+    let (results, plan) = (grid.results, &grid.results.plan);
     let is_about_one_isr = details.runs.iter().any(|run| {
         let value = |metric| run.record.value(metric).unwrap_or(0.0);
         run.log.layout.partitions.len() == 1
@@ -93,22 +117,38 @@ pub fn runs(
         sections[0].blocks.push(Block::Note(note));
     }
     sections.extend(of_worst_seed);
+    let (problems, is_brief) = (checks::problems(results), checks::is_brief(results));
+    let mut list = checks::list(results, &problems, checks::quote);
+    if is_brief {
+        list = Block::on_page([list]);
+    }
+    let is_example = checks::has_true_summary(results);
+    let tally = checks::tally(
+        results,
+        is_example,
+        Some(checks::HOW_TO_RESUME),
+        checks::quote,
+    );
+    let blocks = chain!([list], tally, caveats(results).map(Block::Note));
     sections.extend([
-        Section {
-            has_title_in_text: results.search.is_some()
-                || !(checks::problems(results).is_empty() || checks::is_brief(results)),
-            ..Section::new(
-                "checks",
-                "Checks",
-                checks::blocks(results)
-                    .into_iter()
-                    .chain(caveats(results).map(Block::Note)),
-            )
-        },
-        story::section(plan, details, checks::is_brief(results)),
-        Section::new("metrics", "All metrics", all_metrics(&grid)),
-        Section::new("reproduce", "Reproduce", [Block::on_page(reproduce(plan))]),
+        checks::section(!problems.is_empty() && !is_brief, blocks),
+        story::section(plan, details, is_brief),
+        Section::new("metrics", "All metrics", all_metrics(grid)),
+        reproduce(results, &same_bytes()),
     ]);
+    let verdict = headline::verdict(grid);
+    document(results, scope(grid), verdict, sections, folder)
+}
+
+/// Adds the list of files. `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
+fn document(
+    results: &Results,
+    scope: String,
+    verdict: Verdict,
+    mut sections: Vec<Section>,
+    folder: Option<&Folder>,
+) -> Document {
+    let plan = &results.plan;
     sections.extend(folder.map(|folder| {
         let path = folder.path().display();
         let files = folder.manifest.files.join(", ");
@@ -122,57 +162,37 @@ pub fn runs(
             entry
         });
     Document {
-        kind: plan.kind.name(),
+        kind: plan.kind.into(),
         name: plan.scenario.name().to_owned(),
         title: plan.scenario.title().trim_end_matches('.').into(),
-        scope: scope(&grid),
-        verdict: headline::verdict(&grid),
+        scope,
+        verdict,
         sections: non_empty(sections),
         data: json!({ "findings": findings.collect_vec() }),
     }
 }
 
 fn scope(grid: &Grid<'_>) -> String {
-    let Results {
-        plan,
-        runs_finished,
-        ..
-    } = grid.results;
-    let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
+    let plan = &grid.results.plan;
+    if plan.axes.is_empty() {
+        let length = human::length(plan.scenario.duration());
+        let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
+        return format!("{length} of virtual time, {seeds}");
+    }
     let profiles = match &plan.profiles[..] {
         [only] => only.name().to_owned(),
-        few if plan.kind == CommandKind::Fuzz && few.len() <= headline::NAMED_MAX => {
-            human::listed(few.iter().map(|it| it.name()))
-        }
         all => counted(all.len(), "profile"),
     };
     let keys = grid
         .keys
         .iter()
         .map(|key| format!("{} of {}", counted(key.values.len(), "value"), key.title));
-    match plan.kind {
-        CommandKind::Fuzz if plan.budget.is_some() => {
-            format!("{} under {profiles}", counted(*runs_finished, "run"))
-        }
-        CommandKind::Fuzz => format!(
-            "{} under {profiles}, {seeds}",
-            counted(*runs_finished, "run")
-        ),
-        _ if plan.axes.is_empty() => format!(
-            "{} of virtual time, {seeds}",
-            human::length(plan.scenario.duration())
-        ),
-        _ => format!(
-            "{} = {}",
-            keys.chain([profiles, counted(plan.seeds.count, "seed")])
-                .join(" × "),
-            counted(plan.runs(), "run")
-        ),
-    }
+    let mut factors = keys.chain([profiles, counted(plan.seeds.count, "seed")]);
+    format!("{} = {}", factors.join(" × "), counted(plan.runs(), "run"))
 }
 
 /// Tabulates the metrics of a plan without varied keys.
-fn metrics(grid: &Grid<'_>) -> Vec<Block> {
+fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     let Results {
         plan,
         cells,
@@ -182,7 +202,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     // Many metrics without a label would swamp the table. checks.csv and the page have their values.
     let (mut asked, unlabelled): (Vec<_>, Vec<_>) = (plan.asked_metrics().into_iter().unique())
         .partition(|it| it.metric().is_some_and(|it| it.label.is_some()));
-    if unlabelled.len() <= UNLABELLED_MAX || plan.kind == CommandKind::Sweep {
+    if unlabelled.len() <= unlabelled_max {
         asked.extend(unlabelled);
     }
     let is_harm = |name: &str| {
@@ -266,7 +286,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
         .map(wording::label)
         .join(", ");
     let note = (!zeros.is_empty()).then(|| format!("Always 0: {zeros}."));
-    vec![table, Block::Note(note.unwrap_or_default())]
+    Section::new("results", "Results", chain!([table], note.map(Block::Note)))
 }
 
 /// Tabulates every metric that is not 0, unless keys are varied.
@@ -303,11 +323,7 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
     let plan = &results.plan;
     let parts = results.not_validated.iter().join(", ");
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
-    let cells = if matches!(plan.kind, CommandKind::Fuzz | CommandKind::Reproduce) {
-        Vec::new()
-    } else {
-        plan.corner_cells()
-    };
+    let cells = plan.corner_cells();
     let scale = cells
         .iter()
         .flat_map(|cell| &cell.spec.producers)
@@ -338,7 +354,14 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         ))
 }
 
-fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
+fn same_bytes() -> String {
+    format!(
+        "Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads."
+    )
+}
+
+fn reproduce(results: &Results, repeatability: &str) -> Section {
+    let plan = &results.plan;
     let files = plan
         .scenario
         .layers()
@@ -350,23 +373,13 @@ fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
             .map(|(option, file)| format!("{option} {file}:"));
         Block::command(&label.unwrap_or_default(), layer.text())
     });
-    let repeatability = match plan.kind {
-        CommandKind::Reproduce => "The scenario's text describes the simulation. Real runs differ from it, and from each other.".to_owned(),
-        _ => format!(
-            "Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads."
-        ),
-    };
-    plan.scenario
-        .file()
-        .about()
-        .split("\n\n")
-        .map(str::trim)
-        .map(Block::text)
-        .chain([
-            Block::command("All runs:", &plan.command()),
-            Block::Note(repeatability),
-            Block::collapsed("Scenario file", files),
-        ])
+    let about = plan.scenario.file().about().split("\n\n");
+    let blocks = about.map(str::trim).map(Block::text).chain([
+        Block::command("All runs:", &results.command),
+        Block::note(repeatability),
+        Block::collapsed("Scenario file", files),
+    ]);
+    Section::new("reproduce", "Reproduce", [Block::on_page(blocks)])
 }
 
 impl Details {

@@ -1,14 +1,18 @@
-//! The document of runs on real brokers: that of a replay, with the simulation beside the results.
+//! The document of runs on real brokers, with the simulation beside the results.
 
 use isrlab_runner::folder::{Folder, RUN_PREFIX};
-use isrlab_runner::{HEADLINES, Outcome, Reproduction, Results, Row, Statistic};
+use isrlab_runner::{CheckTotal, HEADLINES, Outcome, Reproduction, Results, Row, Statistic};
 use isrlab_sim::history::Violation;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
+use super::{checks, headline};
 use crate::document::{Block, Document, Section, TableBuilder};
 use crate::figure::Figure;
-use crate::run_log::Details;
+use crate::grid::Grid;
 use crate::{human, wording};
+
+const REPEATABILITY: &str =
+    "The scenario's text describes the simulation. Real runs differ from it, and from each other.";
 
 /// The rows that fit on a screen below the checks.
 const ROWS_MAX: usize = 12;
@@ -38,15 +42,20 @@ pub fn reproduction(
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    let mut document = super::runs(results, &Details::default(), figures, folder);
-    let sections = &mut document.sections;
-    sections.retain(|it| it.id != "results");
+    let (plan, grid) = (&results.plan, Grid::new(results));
+    let problems = checks::problems(results);
+    let list = checks::list(results, &problems, quote);
+    let tally = checks::tally(results, false, None, quote);
+    let mut sections = vec![checks::section(!problems.is_empty(), chain!([list], tally))];
     if !real.comparison.is_empty() {
-        sections.insert(0, comparison(&real.comparison));
+        sections.push(comparison(&real.comparison));
     }
-    sections.sort_by_key(|it| it.id != "checks");
-    let plan = &results.plan;
-    let remarks = &mut document.verdict.remarks;
+    sections.extend([
+        Section::new("figures", "Figures", figures.iter().map(Block::from)),
+        Section::new("metrics", "All metrics", super::all_metrics(&grid)),
+        super::reproduce(results, REPEATABILITY),
+    ]);
+    let mut remarks = Vec::new();
     if real.outcomes.len() > 1 {
         remarks.push(frequency(results, real));
     }
@@ -55,8 +64,34 @@ pub fn reproduction(
     let seed = plan.seeds.first;
     let patched = real.is_patched.then_some(" with patched classes");
     let build = real.kafka.clone() + patched.unwrap_or_default();
-    document.scope = format!("{length} on real Kafka {build}, seed {seed}");
-    document
+    let scope = format!("{length} on real Kafka {build}, seed {seed}");
+    let verdict = headline::from_clauses(results.outcome(), &clauses(&grid), remarks);
+    super::document(results, scope, verdict, sections, folder)
+}
+
+/// The headline of a pass claims only the facts that real runs observe.
+fn clauses(grid: &Grid<'_>) -> Vec<String> {
+    let results = grid.results;
+    if results.outcome() > Outcome::Skipped {
+        return headline::clauses(grid, headline::worst_check(results));
+    }
+    let first = if results.checks.iter().any(|it| it.check.violation.is_some()) {
+        "the settings allow each violation"
+    } else {
+        "no tested guarantee is violated"
+    };
+    let last = (!headline::has_harm(results)).then(|| "no replica fell out of an ISR".to_owned());
+    chain!([first.to_owned()], headline::clauses(grid, None), last).collect()
+}
+
+/// All runs have the same seed and profile, so it names neither.
+fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
+    let mut text = wording::evidence(&total.check);
+    if total.seed.is_some() && results.plan.seeds.count > 1 {
+        let share = format!("in {} of {} runs", total.runs, results.runs_finished);
+        text = checks::joined(&share, "; ", &text);
+    }
+    (text, String::new())
 }
 
 fn frequency(results: &Results, real: &Reproduction) -> String {

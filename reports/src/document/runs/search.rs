@@ -1,4 +1,4 @@
-//! The findings and the coverage of `isrlab fuzz`.
+//! The document of `isrlab fuzz`: its findings and its coverage.
 
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{AS_WRITTEN, CUT_SHORT, THIN_FINDING, THIN_REFUSED};
@@ -6,14 +6,56 @@ use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, qu
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
-use super::checks::findings;
-use crate::document::{self, Block, Cell, Section, TableBuilder, play_command};
-use crate::human::{count, counted};
+use super::checks::{self, findings};
+use super::{NAMED_MAX, headline};
+use crate::document::{self, Block, Cell, Document, Section, TableBuilder, play_command};
+use crate::human::{self, count, counted};
+use crate::wording::evidence;
 
 const LOSS_NOTE: &str = "! is allowed by name, or is a loss that the settings allow. \
     --strict fails on such a loss, unless it is allowed by name.";
+
+/// Builds the document of `isrlab fuzz`.
+pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
+    let mut problems = checks::problems(results);
+    // The table of findings has the others.
+    problems.retain(|it| it[0].check.status < Status::Allowed || it[0].outcome == Outcome::Bug);
+    let list = checks::list(results, &problems, quote);
+    let tally = checks::tally(results, false, Some(checks::HOW_TO_RESUME), quote);
+    let mut sections = sections(results, folder);
+    sections.push(checks::section(true, chain!([list], tally)));
+    sections.push(super::reproduce(results, &super::same_bytes()));
+    let outcome = results.outcome();
+    let gap = headline::worst_check(results)
+        .filter(|_| outcome < Outcome::Failed && outcome > Outcome::Tolerated)
+        .map(|it| human::capitalized(&it) + ".");
+    let verdict = headline::from_clauses(outcome, &[summary(results)], Vec::from_iter(gap));
+    super::document(results, scope(results), verdict, sections, folder)
+}
+
+fn scope(results: &Results) -> String {
+    let plan = &results.plan;
+    let profiles = match plan.profiles.len() {
+        ..=NAMED_MAX => human::listed(plan.profiles.iter().map(|it| it.name())),
+        many => counted(many, "profile"),
+    };
+    let runs = counted(results.runs_finished, "run");
+    if results.search.as_ref().is_some_and(|it| it.has_budget_left) {
+        return format!("{runs} under {profiles}");
+    }
+    let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
+    format!("{runs} under {profiles}, {seeds}")
+}
+
+/// Each seed has another scenario, so the share of runs that left a check untested says nothing.
+fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
+    match total.check.status {
+        Status::NotTested => (evidence(&total.check), total.profile.clone()),
+        _ => checks::quote(results, total),
+    }
+}
 
 fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a CheckTotal> {
     results
@@ -22,7 +64,7 @@ fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a Check
         .filter(move |it| it.check.name == name)
 }
 
-pub(crate) fn headline(results: &Results) -> String {
+fn summary(results: &Results) -> String {
     let findings = findings(results);
     let mut runs = counted(results.runs_finished, "run");
     if let Some(search) = results.search.as_ref().filter(|it| it.runs_thin > 0) {
@@ -55,7 +97,7 @@ pub(crate) fn headline(results: &Results) -> String {
     text
 }
 
-pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
+fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
     let (plan, findings) = (&results.plan, findings(results));
     let examples = || {
         results
@@ -174,7 +216,7 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         ));
     }
     if results.is_complete() {
-        commands.push(("Repeat this search:", plan.command()));
+        commands.push(("Repeat this search:", results.command.clone()));
     }
     let failures = findings.iter().filter(|(_, totals)| {
         totals[0].outcome == Outcome::Failed && !totals[0].check.is_required()
