@@ -4,7 +4,9 @@
 
 use super::{Monitor, Reporter, View};
 use crate::engine::SimTime;
-use crate::event::{BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable};
+use crate::event::{
+    BrokerChange, BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable,
+};
 use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
@@ -23,7 +25,23 @@ pub(super) struct Obstacle {
 
 impl Monitor {
     /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
-    pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
+    pub(super) fn on_process(
+        &mut self,
+        broker: BrokerId,
+        kind: BrokerChangeKind,
+        out: &mut Reporter<'_>,
+    ) {
+        // Kafka 4 fences a stopped broker again when its session ends.
+        if kind == BrokerChangeKind::Fenced && !self.is_fenced[broker] {
+            self.stats.brokers_fenced += 1;
+            self.is_fenced[broker] = true;
+        }
+        self.is_fenced[broker] &= kind != BrokerChangeKind::Unfenced;
+        let change = BrokerChange {
+            broker: self.ids[broker],
+            kind,
+        };
+        self.publish(Change::Broker(change), out);
         self.backlog.readings.clear();
         if kind == BrokerChangeKind::Stopped {
             for record in &mut self.partitions {
@@ -36,10 +54,14 @@ impl Monitor {
         ) {
             self.changed_brokers.push(broker);
         }
+        self.time_shutdown(broker, kind, out.now);
+        if kind == BrokerChangeKind::Registered {
+            self.set_unclean(broker, false, out);
+        }
     }
 
     /// The controller can announce a shutdown repeatedly, and after the broker has stopped.
-    pub(super) fn time_shutdown(&mut self, broker: BrokerId, kind: BrokerChangeKind, now: SimTime) {
+    fn time_shutdown(&mut self, broker: BrokerId, kind: BrokerChangeKind, now: SimTime) {
         self.measure_shutdowns(now);
         match kind {
             BrokerChangeKind::ShuttingDown => _ = self.shutdowns.entry(broker).or_insert(Some(now)),

@@ -1,5 +1,8 @@
 //! Turns the events of the nodes into statistics and the events of the observer.
 //!
+//! [`Monitor::on_event`] gets each event while a node's handler runs. [`Monitor::flush`] runs after the
+//! handler, and reports the changes that need the state of other brokers.
+//!
 //! The monitor can read every broker through a [`View`], but it changes none. No node or client can read the
 //! monitor.
 //!
@@ -10,8 +13,10 @@ mod catch_up;
 mod intact;
 mod invariants;
 mod lag;
+mod leader;
 mod membership;
 mod partition;
+mod records;
 mod removal;
 mod retries;
 mod state;
@@ -19,24 +24,20 @@ mod state;
 use invariants::InvariantChecker;
 use lag::Lags;
 pub(crate) use lag::Readers;
-use membership::Membership;
-use partition::{IsrUpdate, PartitionRecord, lag_ms};
-use removal::Progress;
+use partition::{IsrUpdate, PartitionRecord};
+use records::{discard, records_of};
 use retries::Retries;
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
-    self, Batch, BrokerChange, BrokerChangeKind, BrokerIds, Cause, Change, Evaluation, Evaluations,
-    Event, Evidence, Interest, IsrAuthor, LeaderChange, LocalRoleChange, Observer, RecordEvent,
-    Span, Step, StepKind, Stream, Truncation, Unavailability,
+    self, BrokerIds, Cause, Change, Evaluation, Evaluations, Event, Evidence, Interest,
+    LeaderChange, Observer, RecordEvent, Span,
 };
 use crate::hardware::network::{Envelope, Network, Peer};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
-use crate::protocol::node::{
-    Body, Broker, Config, Consumer, KnownCause, NodeEvent, ProduceBatch, Replica, clock_ms,
-};
-use crate::protocol::{Acks, ProduceError, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::node::{Body, Broker, Config, Consumer, KnownCause, NodeEvent, Replica};
+use crate::protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 use crate::spec::ClusterSpec;
 use crate::summary::RunSummary;
 use crate::view::View;
@@ -56,6 +57,15 @@ impl Reporter<'_> {
     #[inline(always)]
     fn emit<'a>(&mut self, event: impl Into<Event<'a>>) {
         self.observer.emit(self.now, event);
+    }
+
+    #[inline(always)]
+    fn high_watermark(&mut self, replica: event::Replica, from: Offset, log: LogOffsets) {
+        self.emit(RecordEvent::HighWatermark {
+            replica,
+            from: Some(from),
+            offset: log.high_watermark,
+        });
     }
 }
 
@@ -144,18 +154,6 @@ impl From<KnownCause> for Cause {
     }
 }
 
-fn records_of(batch: &ProduceBatch) -> Batch {
-    let stream = Stream {
-        producer: batch.producer,
-        partition: batch.partition,
-    };
-    Batch {
-        stream,
-        first: batch.first_record,
-        records: batch.records,
-    }
-}
-
 impl Monitor {
     pub(crate) fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
         let leaders = config.partitions.iter().map(|partition| {
@@ -219,20 +217,6 @@ impl Monitor {
             observer,
         };
         judge.record(property, evaluation.into());
-    }
-
-    /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.
-    #[inline]
-    fn judge_retry(&mut self, batch: &ProduceBatch, holds: bool, out: &mut Reporter<'_>) {
-        if self.retries.is_duplicate(batch) {
-            self.record(
-                batch.partition,
-                Property::RetryIsRecognised,
-                holds,
-                out.now,
-                out.observer,
-            );
-        }
     }
 
     fn ids_of(&self, config: &Config, partition: PartitionIndex, slots: ReplicaSet) -> BrokerIds {
@@ -310,8 +294,8 @@ impl Monitor {
         false
     }
 
-    /// Handles an event after [`Self::tally`]. `broker` is the node that emits it, if that is a
-    /// broker.
+    /// Routes an event to its handler, or straight to the observer. Call [`Self::tally`] first.
+    /// `broker` is the node that emits it, if that is a broker.
     #[inline(always)]
     pub(crate) fn on_event(
         &mut self,
@@ -330,8 +314,7 @@ impl Monitor {
         }
         self.check_membership(event, out);
         self.lags.on_event(event);
-        let Reporter { config, now, .. } = *out;
-        let (broker_id, stats) = (self.ids[broker], &mut self.stats);
+        let broker_id = self.ids[broker];
         let id = |replica: &Replica| event::Replica {
             partition: replica.partition(),
             broker: broker_id,
@@ -342,46 +325,9 @@ impl Monitor {
                 records,
                 bytes,
                 batch,
-            } => {
-                stats.records_appended += records as u64;
-                stats.bytes_appended += bytes;
-                let record = &mut self.partitions[replica.partition()];
-                let since = &mut record.behind_since[replica.slot()];
-                *since = now.min(*since);
-                let (term, end) = (replica.term(), replica.log().log_end_offset);
-                record.progress.on_append(replica.slot(), now);
-                self.retries.on_append(batch, term, end - 1);
-                self.judge_retry(batch, false, out);
-                self.publish(
-                    RecordEvent::Appended {
-                        replica: id(replica),
-                        span: Span {
-                            term,
-                            start: end - records,
-                            end,
-                        },
-                        batch: records_of(batch),
-                    },
-                    out,
-                );
-            }
+            } => self.on_appended(id(replica), replica, records, bytes, batch, out),
             NodeEvent::HighWatermark { replica, from } => {
-                let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
-                record.end_stall(replica.slot(), now, stats);
-                record.committed = record.committed.max(log.high_watermark);
-                if log.high_watermark < log.log_end_offset {
-                    record.behind_since[replica.slot()] = now;
-                }
-                // A custom rule can stop waiting for a follower for other reasons than time.
-                if config.profile.custom.is_some() && record.obstacle.is_some() {
-                    self.changed_partitions.push(replica.partition());
-                }
-                out.emit(RecordEvent::HighWatermark {
-                    replica: id(replica),
-                    from: Some(from),
-                    offset: log.high_watermark,
-                });
-                self.report_commit_without_candidates(replica, from, out);
+                self.on_high_watermark(id(replica), replica, from, out)
             }
             NodeEvent::FetchRead {
                 partition,
@@ -390,37 +336,7 @@ impl Monitor {
                 log,
                 was_in_isr,
                 ..
-            } => {
-                let offset = state.follower(slot).log_end_offset;
-                let progress = &mut self.partitions[partition].progress;
-                progress.on_fetch(state.slot(), slot, offset);
-                if !was_in_isr {
-                    stats.exercised.join_attempts += 1;
-                    // The leader may begin or cease to wait for this follower.
-                    let follower = self.ids[config.partitions[partition].hosts[slot].broker];
-                    let is_obstacle = (self.partitions[partition].obstacle)
-                        .is_some_and(|it| it.reason == Unavailability::WaitsForFollower(follower));
-                    let is_recent = lag_ms(*state.follower(slot), now)
-                        .is_some_and(|age| age <= config.leader.lag.time_max);
-                    if is_obstacle != (is_recent && offset < log.high_watermark) {
-                        self.changed_partitions.push(partition);
-                    }
-                    // With the fix for KAFKA-19996, reaching a frozen high watermark is not enough.
-                    let rules = &out.config.leader;
-                    let needs_log_end = rules.joins_caught_up_below_min_isr
-                        && (state.isr().len() as u32)
-                            < self.min_insync_replicas(out.config, partition);
-                    let is_behind = offset < log.high_watermark.max(state.epoch_start_offset())
-                        || (needs_log_end && offset < log.log_end_offset);
-                    if is_behind {
-                        self.backlog.on_catching_up(now);
-                    }
-                    out.emit(Evidence::FetchedOutsideIsr {
-                        partition,
-                        is_behind,
-                    });
-                }
-            }
+            } => self.on_fetch(partition, state, slot, log, was_in_isr, out),
             NodeEvent::Replicated(replica, span) => self.publish(
                 RecordEvent::Replicated {
                     replica: id(replica),
@@ -432,42 +348,16 @@ impl Monitor {
                 replica: id(replica),
                 offset: replica.log().high_watermark,
             }),
-            NodeEvent::FollowerLog { replica, before } => {
-                let offset = replica.log().high_watermark;
-                if offset != before.high_watermark {
-                    out.emit(RecordEvent::HighWatermark {
-                        replica: id(replica),
-                        from: Some(before.high_watermark),
-                        offset,
-                    });
-                }
+            NodeEvent::FollowerLog { replica, before }
+                if replica.log().high_watermark != before.high_watermark =>
+            {
+                out.high_watermark(id(replica), before.high_watermark, replica.log())
             }
             NodeEvent::Truncated {
                 replica,
                 before,
                 reason,
-            } => {
-                let from = before.log_end_offset;
-                let log = replica.log();
-                let partition = replica.partition();
-                let to = log.log_end_offset;
-                stats.records_truncated += (from - to) as u64;
-                stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
-                let truncation = Truncation {
-                    partition,
-                    broker: broker_id,
-                    from,
-                    to,
-                    reason,
-                };
-                self.publish(Change::Truncation(truncation), out);
-                out.emit(RecordEvent::HighWatermark {
-                    replica: id(replica),
-                    from: Some(before.high_watermark),
-                    offset: log.high_watermark,
-                });
-            }
-            NodeEvent::RetentionSkewed { .. } => {}
+            } => self.on_truncated(id(replica), replica, before, reason, out),
             NodeEvent::Expired(partition, span) => {
                 out.emit(RecordEvent::Expired { partition, span })
             }
@@ -475,119 +365,54 @@ impl Monitor {
                 replica,
                 reason,
                 is_change,
-            } => {
-                if reason == event::Removal::Reassignment {
-                    self.partitions[replica.partition()]
-                        .removed
-                        .remove(replica.slot());
-                }
-                if is_change {
-                    self.publish(
-                        Change::LogDeleted {
-                            partition: replica.partition(),
-                            broker: broker_id,
-                            reason,
-                        },
-                        out,
-                    );
-                }
-            }
+            } => self.on_deleted(id(replica), replica, reason, is_change, out),
             NodeEvent::Reconciled {
                 replica,
                 leader,
                 rule,
-            } => {
-                out.emit(Evidence::Reconciled {
-                    replica: id(replica),
-                    leader: self.ids[leader],
-                    rule,
-                });
-            }
+            } => out.emit(Evidence::Reconciled {
+                replica: id(replica),
+                leader: self.ids[leader],
+                rule,
+            }),
             NodeEvent::BecameLeader(replica) | NodeEvent::Resigned(replica) => {
                 self.on_role_changed(replica, broker, out)
             }
-            NodeEvent::RoleChanged(partition) => {
-                self.partitions[partition].needs_comparison = true;
-                self.changed_partitions.push(partition);
-            }
-            NodeEvent::IsrChecking { replica, .. } => {
-                stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
-            }
-            NodeEvent::IsrWritten(replica) => {
-                self.change_isr(
-                    replica.partition(),
-                    replica.state().isr(),
-                    IsrAuthor::Leader,
-                );
-                if let Some(update) = self.isr_updates.pop() {
-                    let follower_state = |slot| *replica.state().follower(slot);
-                    self.report_isr_change(update, replica.log(), follower_state, out);
-                }
-            }
-            NodeEvent::IsrRefused(replica, error) => {
-                stats.isr_changes_refused += 1;
-                self.excuse_refused_removal(replica.partition());
-                out.emit(Change::IsrRefused {
-                    partition: replica.partition(),
-                    broker: broker_id,
-                    error,
-                });
-            }
+            NodeEvent::RoleChanged(partition) => self.recheck(partition),
+            NodeEvent::IsrWritten(replica) => self.on_isr_written(replica, out),
+            NodeEvent::IsrRefused(replica, error) => self.on_isr_refused(id(replica), error, out),
             NodeEvent::AssumedReplicated {
                 replica,
                 slot,
                 from,
                 to,
                 known_cause,
-            } => {
-                let span = Span {
+            } => out.emit(Evidence::AssumedReplicated {
+                replica: self.id_of(out.config, replica.partition(), slot),
+                span: Span {
                     term: replica.term(),
                     start: from,
                     end: to,
-                };
-                let replica = self.id_of(config, replica.partition(), slot);
-                out.emit(Evidence::AssumedReplicated {
-                    replica,
-                    span,
-                    cause: known_cause.into(),
-                });
-            }
+                },
+                cause: known_cause.into(),
+            }),
             NodeEvent::PartitionChanged {
                 partition,
                 state,
                 author,
                 ..
-            } => {
-                self.on_partition_changed(partition, state, author, out);
-            }
+            } => self.on_partition_changed(partition, state, author, out),
             NodeEvent::MinIsrChanged(partition, value) => {
                 self.on_min_isr_changed(partition, value, out)
             }
-            NodeEvent::Process(broker, kind) => {
-                // Kafka 4 fences a stopped broker again when its session ends.
-                if kind == BrokerChangeKind::Fenced && !self.is_fenced[broker] {
-                    stats.brokers_fenced += 1;
-                    self.is_fenced[broker] = true;
-                }
-                self.is_fenced[broker] &= kind != BrokerChangeKind::Unfenced;
-                let change = BrokerChange {
-                    broker: self.ids[broker],
-                    kind,
-                };
-                self.publish(Change::Broker(change), out);
-                self.on_process(broker, kind);
-                self.time_shutdown(broker, kind, now);
-                if kind == BrokerChangeKind::Registered {
-                    self.set_unclean(broker, false, out);
-                }
-            }
+            NodeEvent::Process(broker, kind) => self.on_process(broker, kind, out),
             NodeEvent::StoppedUncleanly(broker) => self.set_unclean(broker, true, out),
             NodeEvent::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
             NodeEvent::FollowerChanged(partition) => self.changed_partitions.push(partition),
             NodeEvent::PortsOpened(broker) => self.changed_brokers.push(broker),
             NodeEvent::Checkpointed(_) => out.emit(RecordEvent::Checkpointed { broker: broker_id }),
             NodeEvent::ProduceHandled(request, until) => {
-                self.on_handled(&request.batches, broker, until, now)
+                self.on_handled(&request.batches, broker, until, out.now)
             }
             NodeEvent::ProduceDropped(request) => {
                 request.batches.iter().for_each(|batch| discard(batch, out))
@@ -599,73 +424,46 @@ impl Monitor {
                 replica,
                 history,
                 batch,
-            } => {
-                let (start, end) = (replica.log_start_offset(), replica.log().log_end_offset);
-                self.retries.on_retry(batch, |term, offset| {
-                    offset >= start && history.contains(replica.term(), end, term, offset)
-                });
-                self.judge_retry(batch, true, out);
-            }
-            NodeEvent::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
-            NodeEvent::BatchRejected(batch) => {
-                let is_refused = batch.error == Some(ProduceError::OutOfOrderSequenceNumber);
-                self.judge_retry(batch, !is_refused, out);
-                discard(batch, out);
-            }
+            } => self.on_retried(replica, history, batch, out),
+            NodeEvent::BatchRejected(batch) => self.on_rejected(batch, out),
             NodeEvent::Read {
                 consumer,
                 partition,
                 span,
-            } => {
-                out.emit(RecordEvent::Read {
-                    consumer,
-                    partition,
-                    span,
-                });
-            }
-            NodeEvent::ConsumerGap(gap) => {
-                stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos());
-            }
-            NodeEvent::ConsumerMoved { is_rewind, .. } => {
-                stats.consumers.rewinds += u64::from(is_rewind)
-            }
-            NodeEvent::Stalled(partition, defect) => {
-                out.emit(Evidence::Stalled {
-                    partition,
-                    cause: Cause::Defect(defect),
-                });
-            }
+            } => out.emit(RecordEvent::Read {
+                consumer,
+                partition,
+                span,
+            }),
+            NodeEvent::Stalled(partition, defect) => out.emit(Evidence::Stalled {
+                partition,
+                cause: Cause::Defect(defect),
+            }),
             NodeEvent::Violated {
                 partition,
                 property,
                 known_cause,
-            } => {
-                let cause = known_cause.map_or(Cause::Unknown, Cause::from);
-                self.partitions[partition]
-                    .membership
-                    .on_violation(property, cause);
-                self.record(
-                    partition,
-                    property,
-                    Evaluation::Violated(cause),
-                    now,
-                    out.observer,
-                );
-            }
+            } => self.on_violated(partition, property, known_cause, out),
             NodeEvent::Held(partition, properties) => {
                 for property in properties.iter() {
-                    self.record(partition, property, Evaluation::Held, now, out.observer);
+                    self.record(partition, property, Evaluation::Held, out.now, out.observer);
                 }
             }
             NodeEvent::IsrProposed(partition, slots) => {
                 let proposal = Change::IsrProposed {
                     partition,
                     broker: broker_id,
-                    followers: self.ids_of(config, partition, slots),
+                    followers: self.ids_of(out.config, partition, slots),
                 };
                 self.publish(proposal, out);
             }
+            NodeEvent::IsrChecking { .. }
+            | NodeEvent::TooLarge(_)
+            | NodeEvent::ConsumerGap(_)
+            | NodeEvent::ConsumerMoved { .. } => self.count(event),
             NodeEvent::IsrChecked(_)
+            | NodeEvent::FollowerLog { .. }
+            | NodeEvent::RetentionSkewed { .. }
             | NodeEvent::LagTimedOut(..)
             | NodeEvent::BatchCommitted(_)
             | NodeEvent::FetchServed
@@ -673,123 +471,40 @@ impl Monitor {
         }
     }
 
-    /// Reports the steps and the decisions of the leader `broker`.
-    #[inline(never)]
-    fn report_leader(&self, event: &NodeEvent<'_>, broker: i32, out: &mut Reporter<'_>) {
-        let Reporter { config, now, .. } = *out;
-        let (leader, kind) = match *event {
-            NodeEvent::Appended {
-                replica, records, ..
-            } => (replica.state(), StepKind::Appended { records }),
-            NodeEvent::IsrChecked(replica) => (replica.state(), StepKind::Checked),
-            NodeEvent::FetchRead {
-                partition,
-                state,
-                slot,
-                records,
-                log,
-                before,
-                ..
-            } => {
-                let after = *state.follower(slot);
-                let (offset, lag_ms) = (after.log_end_offset, lag_ms(after, now));
-                let kind = StepKind::Fetched {
-                    slot,
-                    partition,
-                    broker,
-                    follower: self.id_of(config, partition, slot).broker,
-                    offset,
-                    records,
-                    leo: log.log_end_offset,
-                    hw: log.high_watermark,
-                    caught_up: after.last_caught_up > before.last_caught_up
-                        || lag_ms == Some(TimeMs::ZERO),
-                    lag_ms,
-                };
-                (state, kind)
+    #[inline(always)]
+    fn count(&mut self, event: &NodeEvent<'_>) {
+        let stats = &mut self.stats;
+        match *event {
+            NodeEvent::IsrChecking { replica, .. } if replica.state().isr().len() > 1 => {
+                stats.exercised.isr_checks += 1
             }
-            NodeEvent::IsrChecking { replica, late } => {
-                let (partition, state) = (replica.partition(), replica.state());
-                let settings = replica.settings(config);
-                for slot in state
-                    .follower_slots()
-                    .filter(|&slot| state.isr().contains(slot))
-                {
-                    let known = *state.follower(slot);
-                    out.emit(Event::IsrCheck {
-                        partition,
-                        broker,
-                        follower: self.id_of(config, partition, slot).broker,
-                        lag_messages: state.log_end_offset() - known.log_end_offset,
-                        lag_ms: lag_ms(known, now),
-                        limit_ms: settings
-                            .rules
-                            .custom
-                            .is_none()
-                            .then_some(settings.lag.time_max),
-                        out_of_sync: late.contains(slot),
-                    });
-                }
-                return;
+            NodeEvent::TooLarge(setting) => *stats.too_large.entry(setting).or_default() += 1,
+            NodeEvent::ConsumerGap(gap) => {
+                stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos())
             }
-            _ => return,
-        };
-        out.emit(Event::Step(Step {
-            clock_ms: clock_ms(now),
-            kind,
-            leader,
-        }));
+            NodeEvent::ConsumerMoved { is_rewind, .. } if is_rewind => stats.consumers.rewinds += 1,
+            _ => {}
+        }
     }
 
-    /// A replica starts or stops leading.
-    fn on_role_changed(&mut self, state: &Replica, broker: BrokerId, out: &mut Reporter<'_>) {
-        let now = out.now;
-        let partition = state.partition();
-        let slot = state.slot();
-        let leads = state.state().is_leading();
-        let record = &mut self.partitions[partition];
-        if leads {
-            let epoch = state.leader_epoch();
-            let is_shared = (0..)
-                .zip(record.epochs)
-                .any(|(other, other_epoch)| other_epoch == epoch && other != slot);
-            if record.epochs[record.latest] <= epoch || record.latest == slot {
-                record.membership = if record.latest == slot && !record.has_resigned {
-                    record.membership.reelected(state.state(), now)
-                } else {
-                    Membership::new(state.state(), now)
-                };
-                record.latest = slot;
-                record.has_resigned = false;
-                record.progress = Progress::new(state.state(), now);
-            }
-            record.epochs[slot] = epoch;
-            if state.log().high_watermark < state.log().log_end_offset {
-                record.behind_since[slot] = record.behind_since[slot].min(now);
-            }
-            self.record(
-                partition,
-                Property::OneLeaderPerEpoch,
-                !is_shared,
-                now,
-                out.observer,
-            );
-        } else {
-            record.end_stall(slot, now, &mut self.stats);
-            record.has_resigned |= record.latest == slot;
-        }
-        let leader_epoch = self.partitions[partition].epochs[slot];
-        let role = LocalRoleChange {
+    fn on_violated(
+        &mut self,
+        partition: PartitionIndex,
+        property: Property,
+        known_cause: Option<KnownCause>,
+        out: &mut Reporter<'_>,
+    ) {
+        let cause = known_cause.map_or(Cause::Unknown, Cause::from);
+        self.partitions[partition]
+            .membership
+            .on_violation(property, cause);
+        self.record(
             partition,
-            broker: self.ids[broker],
-            leads,
-            leader_epoch,
-            leo: state.log().log_end_offset,
-            is_starting: !self.is_serving[broker],
-        };
-        self.publish(Change::Role(role), out);
-        self.partitions[partition].needs_comparison = true;
-        self.changed_partitions.push(partition);
+            property,
+            Evaluation::Violated(cause),
+            out.now,
+            out.observer,
+        );
     }
 
     /// Records a message that is sent at `now` and will arrive at `arrives`, if that is known yet.
@@ -935,15 +650,5 @@ impl Monitor {
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();
         self.stats.clone()
-    }
-}
-
-/// Reports a dropped batch with `acks=0`. Its producer gets no error.
-fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
-    if batch.acks == Acks::None {
-        out.emit(RecordEvent::Discarded {
-            batch: records_of(batch),
-            error: batch.error,
-        });
     }
 }

@@ -1,0 +1,213 @@
+//! Reports what leaders do: they take over, serve fetches and change the ISR.
+
+use super::membership::Membership;
+use super::partition::lag_ms;
+use super::removal::Progress;
+use super::{Monitor, Reporter};
+use crate::event::{
+    self, Change, Event, Evidence, IsrAuthor, LocalRoleChange, Step, StepKind, Unavailability,
+};
+use crate::properties::Property;
+use crate::protocol::controller::kraft::ControllerError;
+use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::{LogOffsets, PartitionLeader, ReplicaSlot, TimeMs};
+
+impl Monitor {
+    #[inline(always)]
+    pub(super) fn on_fetch(
+        &mut self,
+        partition: PartitionIndex,
+        state: &PartitionLeader<REPLICAS_MAX>,
+        slot: ReplicaSlot,
+        log: LogOffsets,
+        was_in_isr: bool,
+        out: &mut Reporter<'_>,
+    ) {
+        let offset = state.follower(slot).log_end_offset;
+        let progress = &mut self.partitions[partition].progress;
+        progress.on_fetch(state.slot(), slot, offset);
+        if was_in_isr {
+            return;
+        }
+        self.stats.exercised.join_attempts += 1;
+        // The leader may begin or cease to wait for this follower.
+        let follower = self.ids[out.config.partitions[partition].hosts[slot].broker];
+        let is_obstacle = (self.partitions[partition].obstacle)
+            .is_some_and(|it| it.reason == Unavailability::WaitsForFollower(follower));
+        let is_recent = lag_ms(*state.follower(slot), out.now)
+            .is_some_and(|age| age <= out.config.leader.lag.time_max);
+        if is_obstacle != (is_recent && offset < log.high_watermark) {
+            self.changed_partitions.push(partition);
+        }
+        // With the fix for KAFKA-19996, reaching a frozen high watermark is not enough.
+        let rules = &out.config.leader;
+        let needs_log_end = rules.joins_caught_up_below_min_isr
+            && (state.isr().len() as u32) < self.min_insync_replicas(out.config, partition);
+        let is_behind = offset < log.high_watermark.max(state.epoch_start_offset())
+            || (needs_log_end && offset < log.log_end_offset);
+        if is_behind {
+            self.backlog.on_catching_up(out.now);
+        }
+        out.emit(Evidence::FetchedOutsideIsr {
+            partition,
+            is_behind,
+        });
+    }
+
+    pub(super) fn on_isr_written(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
+        self.change_isr(
+            replica.partition(),
+            replica.state().isr(),
+            IsrAuthor::Leader,
+        );
+        if let Some(update) = self.isr_updates.pop() {
+            let follower_state = |slot| *replica.state().follower(slot);
+            self.report_isr_change(update, replica.log(), follower_state, out);
+        }
+    }
+
+    pub(super) fn on_isr_refused(
+        &mut self,
+        id: event::Replica,
+        error: ControllerError,
+        out: &mut Reporter<'_>,
+    ) {
+        self.stats.isr_changes_refused += 1;
+        self.excuse_refused_removal(id.partition);
+        out.emit(Change::IsrRefused {
+            partition: id.partition,
+            broker: id.broker,
+            error,
+        });
+    }
+
+    /// A replica starts or stops leading.
+    pub(super) fn on_role_changed(
+        &mut self,
+        state: &Replica,
+        broker: BrokerId,
+        out: &mut Reporter<'_>,
+    ) {
+        let now = out.now;
+        let partition = state.partition();
+        let slot = state.slot();
+        let leads = state.state().is_leading();
+        let record = &mut self.partitions[partition];
+        if leads {
+            let epoch = state.leader_epoch();
+            let is_shared = (0..)
+                .zip(record.epochs)
+                .any(|(other, other_epoch)| other_epoch == epoch && other != slot);
+            if record.epochs[record.latest] <= epoch || record.latest == slot {
+                record.membership = if record.latest == slot && !record.has_resigned {
+                    record.membership.reelected(state.state(), now)
+                } else {
+                    Membership::new(state.state(), now)
+                };
+                record.latest = slot;
+                record.has_resigned = false;
+                record.progress = Progress::new(state.state(), now);
+            }
+            record.epochs[slot] = epoch;
+            if state.log().high_watermark < state.log().log_end_offset {
+                record.behind_since[slot] = record.behind_since[slot].min(now);
+            }
+            self.record(
+                partition,
+                Property::OneLeaderPerEpoch,
+                !is_shared,
+                now,
+                out.observer,
+            );
+        } else {
+            record.end_stall(slot, now, &mut self.stats);
+            record.has_resigned |= record.latest == slot;
+        }
+        let leader_epoch = self.partitions[partition].epochs[slot];
+        let role = LocalRoleChange {
+            partition,
+            broker: self.ids[broker],
+            leads,
+            leader_epoch,
+            leo: state.log().log_end_offset,
+            is_starting: !self.is_serving[broker],
+        };
+        self.publish(Change::Role(role), out);
+        self.recheck(partition);
+    }
+
+    /// Reports the steps and the decisions of the leader `broker`.
+    #[inline(never)]
+    pub(super) fn report_leader(&self, event: &NodeEvent<'_>, broker: i32, out: &mut Reporter<'_>) {
+        let Reporter { config, now, .. } = *out;
+        let (leader, kind) = match *event {
+            NodeEvent::Appended {
+                replica, records, ..
+            } => (replica.state(), StepKind::Appended { records }),
+            NodeEvent::IsrChecked(replica) => (replica.state(), StepKind::Checked),
+            NodeEvent::FetchRead {
+                partition,
+                state,
+                slot,
+                records,
+                log,
+                before,
+                ..
+            } => {
+                let after = *state.follower(slot);
+                let (offset, lag_ms) = (after.log_end_offset, lag_ms(after, now));
+                let kind = StepKind::Fetched {
+                    slot,
+                    partition,
+                    broker,
+                    follower: self.id_of(config, partition, slot).broker,
+                    offset,
+                    records,
+                    leo: log.log_end_offset,
+                    hw: log.high_watermark,
+                    caught_up: after.last_caught_up > before.last_caught_up
+                        || lag_ms == Some(TimeMs::ZERO),
+                    lag_ms,
+                };
+                (state, kind)
+            }
+            NodeEvent::IsrChecking { replica, late } => {
+                let (partition, state) = (replica.partition(), replica.state());
+                let settings = replica.settings(config);
+                for slot in state
+                    .follower_slots()
+                    .filter(|&slot| state.isr().contains(slot))
+                {
+                    let known = *state.follower(slot);
+                    out.emit(Event::IsrCheck {
+                        partition,
+                        broker,
+                        follower: self.id_of(config, partition, slot).broker,
+                        lag_messages: state.log_end_offset() - known.log_end_offset,
+                        lag_ms: lag_ms(known, now),
+                        limit_ms: settings
+                            .rules
+                            .custom
+                            .is_none()
+                            .then_some(settings.lag.time_max),
+                        out_of_sync: late.contains(slot),
+                    });
+                }
+                return;
+            }
+            _ => return,
+        };
+        out.emit(Event::Step(Step {
+            clock_ms: clock_ms(now),
+            kind,
+            leader,
+        }));
+    }
+
+    /// Makes the next [`Self::flush`] compare the logs of a partition, and check its availability.
+    pub(super) fn recheck(&mut self, partition: PartitionIndex) {
+        self.partitions[partition].needs_comparison = true;
+        self.changed_partitions.push(partition);
+    }
+}

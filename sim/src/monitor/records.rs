@@ -1,0 +1,169 @@
+//! Reports how logs change, and what leaders do with the batches of producers.
+
+use super::{Monitor, Reporter};
+use crate::event::{self, Batch, Change, RecordEvent, Removal, Span, Stream, Truncation};
+use crate::properties::Property;
+use crate::protocol::log::History;
+use crate::protocol::node::{ProduceBatch, Replica};
+use crate::protocol::{Acks, LogOffsets, Offset, ProduceError};
+
+impl Monitor {
+    #[inline(always)]
+    pub(super) fn on_appended(
+        &mut self,
+        id: event::Replica,
+        replica: &Replica,
+        records: Offset,
+        bytes: u64,
+        batch: &ProduceBatch,
+        out: &mut Reporter<'_>,
+    ) {
+        self.stats.records_appended += records as u64;
+        self.stats.bytes_appended += bytes;
+        let record = &mut self.partitions[id.partition];
+        let since = &mut record.behind_since[replica.slot()];
+        *since = out.now.min(*since);
+        let (term, end) = (replica.term(), replica.log().log_end_offset);
+        record.progress.on_append(replica.slot(), out.now);
+        self.retries.on_append(batch, term, end - 1);
+        self.judge_retry(batch, false, out);
+        self.publish(
+            RecordEvent::Appended {
+                replica: id,
+                span: Span {
+                    term,
+                    start: end - records,
+                    end,
+                },
+                batch: records_of(batch),
+            },
+            out,
+        );
+    }
+
+    #[inline(always)]
+    pub(super) fn on_high_watermark(
+        &mut self,
+        id: event::Replica,
+        replica: &Replica,
+        from: Offset,
+        out: &mut Reporter<'_>,
+    ) {
+        let (log, record) = (replica.log(), &mut self.partitions[id.partition]);
+        record.end_stall(replica.slot(), out.now, &mut self.stats);
+        record.committed = record.committed.max(log.high_watermark);
+        if log.high_watermark < log.log_end_offset {
+            record.behind_since[replica.slot()] = out.now;
+        }
+        // A custom rule can stop waiting for a follower for other reasons than time.
+        if out.config.profile.custom.is_some() && record.obstacle.is_some() {
+            self.changed_partitions.push(id.partition);
+        }
+        out.high_watermark(id, from, log);
+        self.report_commit_without_candidates(replica, from, out);
+    }
+
+    pub(super) fn on_truncated(
+        &mut self,
+        id: event::Replica,
+        replica: &Replica,
+        before: LogOffsets,
+        reason: Removal,
+        out: &mut Reporter<'_>,
+    ) {
+        let from = before.log_end_offset;
+        let log = replica.log();
+        let partition = id.partition;
+        let to = log.log_end_offset;
+        self.stats.records_truncated += (from - to) as u64;
+        self.stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
+        let truncation = Truncation {
+            partition,
+            broker: id.broker,
+            from,
+            to,
+            reason,
+        };
+        self.publish(Change::Truncation(truncation), out);
+        out.high_watermark(id, before.high_watermark, log);
+    }
+
+    pub(super) fn on_deleted(
+        &mut self,
+        id: event::Replica,
+        replica: &Replica,
+        reason: Removal,
+        is_change: bool,
+        out: &mut Reporter<'_>,
+    ) {
+        if reason == Removal::Reassignment {
+            self.partitions[id.partition].removed.remove(replica.slot());
+        }
+        if is_change {
+            self.publish(
+                Change::LogDeleted {
+                    partition: id.partition,
+                    broker: id.broker,
+                    reason,
+                },
+                out,
+            );
+        }
+    }
+
+    pub(super) fn on_retried(
+        &mut self,
+        replica: &Replica,
+        history: &History,
+        batch: &ProduceBatch,
+        out: &mut Reporter<'_>,
+    ) {
+        let (start, end) = (replica.log_start_offset(), replica.log().log_end_offset);
+        self.retries.on_retry(batch, |term, offset| {
+            offset >= start && history.contains(replica.term(), end, term, offset)
+        });
+        self.judge_retry(batch, true, out);
+    }
+
+    pub(super) fn on_rejected(&mut self, batch: &ProduceBatch, out: &mut Reporter<'_>) {
+        let is_refused = batch.error == Some(ProduceError::OutOfOrderSequenceNumber);
+        self.judge_retry(batch, !is_refused, out);
+        discard(batch, out);
+    }
+
+    /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.
+    #[inline]
+    fn judge_retry(&mut self, batch: &ProduceBatch, holds: bool, out: &mut Reporter<'_>) {
+        if self.retries.is_duplicate(batch) {
+            self.record(
+                batch.partition,
+                Property::RetryIsRecognised,
+                holds,
+                out.now,
+                out.observer,
+            );
+        }
+    }
+}
+
+pub(super) fn records_of(batch: &ProduceBatch) -> Batch {
+    let stream = Stream {
+        producer: batch.producer,
+        partition: batch.partition,
+    };
+    Batch {
+        stream,
+        first: batch.first_record,
+        records: batch.records,
+    }
+}
+
+/// Reports a dropped batch with `acks=0`. Its producer gets no error.
+pub(super) fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
+    if batch.acks == Acks::None {
+        out.emit(RecordEvent::Discarded {
+            batch: records_of(batch),
+            error: batch.error,
+        });
+    }
+}

@@ -1,0 +1,286 @@
+//! Passes a message or timer to its node, together with the context that the node's handler needs.
+
+use std::ops::Range;
+
+use super::Cluster;
+use crate::clients::producer::{Producer, ProducerContext};
+use crate::clients::{MirrorClients, MirrorTask, ShareContext, ShareGroup};
+use crate::event::{Event, Observer};
+use crate::hardware::network::{Envelope, Link, MessageId, Peer};
+use crate::hardware::scheduled::{NodeId, Scheduled};
+use crate::protocol::controller::BrokerId;
+use crate::protocol::node::{Body, Broker, Consumer, Context, ControllerNode, Timer};
+
+impl Cluster {
+    /// Delivers a message that has crossed the network, unless it was lost.
+    #[inline(always)]
+    pub(super) fn receive(&mut self, id: MessageId, observer: &mut dyn Observer) {
+        let network = &mut self.environment.network;
+        if network.is_lost(network.peek(id)) {
+            drop(network.take(id));
+        } else {
+            self.deliver(id, observer);
+        }
+    }
+
+    #[inline(always)]
+    fn deliver(&mut self, id: MessageId, observer: &mut dyn Observer) {
+        let network = &mut self.environment.network;
+        let Envelope {
+            connection,
+            is_request,
+            ..
+        } = *network.peek(id);
+        let Link { peer, broker, .. } = *network.link(connection);
+        // Each arm takes the message itself, so that it is copied only once.
+        let mut take = || network.take(id);
+        match (peer, is_request, broker) {
+            (Peer::Controller, true, from) => {
+                let message = take();
+                self.controller(observer, |node, cx| node.on_message(from, message, cx))
+            }
+            (Peer::Producer(id), false, from) => {
+                let message = take();
+                self.producer(id, observer, |producer, cx| {
+                    producer.on_message(from, message, cx)
+                });
+            }
+            (Peer::Consumer(id), false, from) => {
+                let message = take();
+                let polled = self.consumer(id, observer, |consumer, cx| {
+                    consumer.on_message(from, message, cx)
+                });
+                if let Some(polled) = polled
+                    && let Some(mirror) = self.spec.lag.task_of_consumer(id)
+                {
+                    self.mirror(mirror, observer, |mirror, clients| {
+                        mirror.on_polled(from, polled, clients)
+                    });
+                }
+            }
+            (Peer::Member(group, id), false, from) => {
+                let message = take();
+                self.share(observer, |groups, cx| {
+                    groups[usize::from(group)]
+                        .member(id)
+                        .on_message(from, message, cx)
+                });
+            }
+            (Peer::Member(group, id), true, to) => {
+                let message = take();
+                self.broker(to, observer, |broker, cx| {
+                    broker.on_message(connection, message.clone(), cx)
+                });
+                self.share(observer, |groups, cx| {
+                    groups[usize::from(group)].on_request(to, id.into(), connection, message, cx)
+                });
+            }
+            (Peer::Fetcher(id, _), false, _) | (_, _, id) => {
+                let message = take();
+                self.broker(id, observer, |broker, cx| {
+                    broker.on_message(connection, message, cx)
+                });
+            }
+        }
+    }
+
+    #[cold]
+    pub(super) fn deliver_notifications(&mut self, observer: &mut dyn Observer) {
+        while let Some(envelope) = self.environment.notifications.pop_front() {
+            if matches!(envelope.message.body, Body::Closed) {
+                self.environment
+                    .network
+                    .abort(envelope.connection, envelope.message.generation);
+                self.environment.advance_transfers();
+            }
+            self.deliver_directly(envelope, observer);
+        }
+    }
+
+    /// Delivers a message that bypasses the network.
+    #[inline(never)]
+    pub(super) fn deliver_directly(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
+        self.environment.report_direct(&envelope, observer);
+        let id = self.environment.network.store(envelope);
+        self.deliver(id, observer);
+    }
+
+    #[inline(always)]
+    pub(super) fn fire_timer(&mut self, node: NodeId, timer: Timer, observer: &mut dyn Observer) {
+        match (node, timer) {
+            (NodeId::Broker(id), Timer::Broker(generation, timer)) => {
+                self.broker(id, observer, |broker, cx| {
+                    broker.on_timer(generation, timer, cx)
+                });
+            }
+            (NodeId::Consumer(id), Timer::Consumer(broker, timer)) => {
+                self.consumer(id, observer, |consumer, cx| {
+                    consumer.on_timer(broker, timer, cx)
+                });
+            }
+            (NodeId::Member(group, id), Timer::Consumer(broker, timer)) => {
+                self.share(observer, |groups, cx| {
+                    groups[usize::from(group)]
+                        .member(id)
+                        .on_timer(broker, timer, cx)
+                });
+            }
+            _ => self.controller(observer, ControllerNode::on_timer),
+        }
+    }
+
+    /// Queues an event while its broker is paused, and returns whether it did. Reports each message.
+    #[inline(never)]
+    pub(super) fn defer(&mut self, event: Scheduled, observer: &mut dyn Observer) -> bool {
+        let (now, environment) = (self.now(), &mut self.environment);
+        let network = &environment.network;
+        let queue = event
+            .process(network)
+            .and_then(|broker| environment.machines[broker].queue_for(event, network));
+        let is_deferred = queue.map(|queue| queue.push_back(event)).is_some();
+        if environment.monitor.interest.messages
+            && let Scheduled::Deliver(id) = event
+        {
+            let message = network.describe(id);
+            observer.emit(
+                now,
+                Event::MessageArrived {
+                    message,
+                    is_deferred,
+                },
+            );
+        }
+        is_deferred
+    }
+
+    /// Schedules a broker's next ISR check. The period continues while the broker is paused.
+    pub(super) fn repeat_isr_check(&mut self, id: BrokerId) {
+        let (now, environment) = (self.now(), &mut self.environment);
+        if let Some(at) = environment.machines[id].advance_check(now) {
+            environment.scheduler.schedule(at, Scheduled::IsrCheck(id));
+            let mut machines = environment.machines.iter();
+            self.has_paused =
+                self.has_paused && machines.any(|it| it.is_paused() || !it.asleep.is_empty());
+        }
+    }
+
+    /// Runs a broker's periodic ISR check, and lets the monitor judge it.
+    #[inline(never)]
+    pub(super) fn check_isrs(
+        &mut self,
+        id: BrokerId,
+        indices: Range<usize>,
+        observer: &mut dyn Observer,
+    ) {
+        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        let replicas = &self.brokers[id].replicas()[indices.clone()];
+        let must_remove = monitor.before_isr_check(replicas, &self.config, now);
+        self.broker(id, observer, |broker, cx| broker.check_isrs(indices, cx));
+        if must_remove {
+            self.environment
+                .monitor
+                .after_isr_check(&self.brokers[id], now, observer);
+        }
+    }
+
+    /// Calls a handler of a broker.
+    #[inline(always)]
+    pub(super) fn broker<T>(
+        &mut self,
+        id: BrokerId,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut Broker, &mut Context<'_>) -> T,
+    ) -> T {
+        let mut effects = self
+            .environment
+            .effects(NodeId::Broker(id), &self.config, observer);
+        effects.zookeeper = Some(&mut self.controller);
+        effects.call(&mut self.arena, |cx| handler(&mut self.brokers[id], cx))
+    }
+
+    pub(super) fn controller<T>(
+        &mut self,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
+    ) -> T {
+        self.environment
+            .effects(NodeId::Controller, &self.config, observer)
+            .call(&mut self.arena, |cx| handler(&mut self.controller, cx))
+    }
+
+    pub(super) fn consumer<T>(
+        &mut self,
+        id: u32,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut Consumer, &mut Context<'_>) -> T,
+    ) -> T {
+        self.environment
+            .effects(NodeId::Consumer(id), &self.config, observer)
+            .call(&mut self.arena, |cx| {
+                handler(&mut self.consumers[id as usize], cx)
+            })
+    }
+
+    #[inline(always)]
+    pub(super) fn producer(
+        &mut self,
+        id: u32,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut Producer, &mut ProducerContext<'_>),
+    ) {
+        let producer = &mut self.producers[id as usize];
+        let cx = &mut ProducerContext {
+            environment: &mut self.environment,
+            arena: &mut self.arena,
+            observer,
+        };
+        handler(producer, cx);
+        if producer.has_application()
+            && let Some(mirror) = self.spec.lag.task_of_producer(id)
+        {
+            self.mirror(mirror, observer, MirrorTask::run_callbacks);
+        }
+    }
+
+    /// Calls a handler of a mirror's task, which drives its own consumer and producer.
+    pub(super) fn mirror<T>(
+        &mut self,
+        index: usize,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut MirrorTask, &mut MirrorClients<'_>) -> T,
+    ) -> T {
+        let mirror = &mut self.lag.mirrors[index];
+        let clients = &mut MirrorClients {
+            consumer: &mut self.consumers[(mirror.spec.consumer + mirror.number) as usize],
+            producer: &mut self.producers[(mirror.spec.producer + mirror.number) as usize],
+            brokers: &self.brokers,
+            config: &self.config,
+            cx: ProducerContext {
+                environment: &mut self.environment,
+                arena: &mut self.arena,
+                observer,
+            },
+        };
+        let result = handler(mirror, clients);
+        mirror.schedule(index, &mut self.environment.scheduler);
+        result
+    }
+
+    /// Calls a handler of the share groups.
+    #[inline(never)]
+    pub(super) fn share(
+        &mut self,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut Vec<ShareGroup>, &mut ShareContext<'_>),
+    ) {
+        let cx = &mut ShareContext {
+            now: self.now(),
+            config: &self.config,
+            brokers: &self.brokers,
+            arena: &mut self.arena,
+            environment: &mut self.environment,
+            observer,
+        };
+        handler(&mut self.lag.share_groups, cx);
+    }
+}

@@ -1,0 +1,80 @@
+//! Collects the totals of a run, and the readings for its forecasts.
+
+use super::operator::Operator;
+use super::{Cluster, view};
+use crate::engine::SimTime;
+use crate::event::{NoObserver, Observer};
+use crate::summary::{Forecast, RunSummary};
+
+impl Cluster {
+    /// Returns the totals so far, without the history. The run can continue.
+    pub(crate) fn snapshot(&mut self, now: SimTime) -> RunSummary {
+        let monitor = self.environment.monitor.clone();
+        let summary = self.finish(now, &mut NoObserver);
+        self.environment.monitor = monitor;
+        summary
+    }
+
+    /// Ends the run. Returns its totals, without the history.
+    pub(crate) fn finish(&mut self, now: SimTime, observer: &mut dyn Observer) -> RunSummary {
+        self.lag
+            .copy_counters(&mut self.environment.monitor.stats.lag);
+        self.environment
+            .monitor
+            .summarise_lags(&self.spec, view!(self));
+        self.read_backlog(now);
+        // The consumers of mirrors come last. Their delays are reported as backlogs.
+        let applications = &self.consumers[..self.consumers.len() - self.lag.mirrors.len()];
+        let mut summary = self
+            .environment
+            .monitor
+            .finish(view!(self), applications, now, observer);
+        // The trend does not tell how long the later brokers will take.
+        if matches!(summary.catch_up.forecast, Forecast::Needs(_))
+            && self.operators.values().any(Operator::has_pending_brokers)
+        {
+            summary.catch_up.forecast = Forecast::Unknown;
+        }
+        summary.last_fault = self.last_fault;
+        summary.throttled = self.throttle_usages();
+        summary.exercised.has_throttle = self.spec.has_throttle();
+        summary.resources = self.environment.network.usage(now);
+        summary.operations = Vec::from_iter(self.operators.values().map(|it| it.summary.clone()));
+        summary.exercised.faults = self
+            .faults
+            .iter()
+            .map(|fault| {
+                let late = self.environment.network.late_occurrences(&fault.spec.name);
+                (fault.spec.name.clone(), fault.applied + late)
+            })
+            .collect();
+        summary
+    }
+
+    /// Returns for each partition when a bottleneck on or between its brokers was last full.
+    pub(crate) fn last_at_capacity(
+        &self,
+        summary: &RunSummary,
+    ) -> impl Iterator<Item = Option<SimTime>> {
+        let full = Vec::from_iter(summary.full_resources());
+        view!(self).partitions().map(move |partition| {
+            let state = self.controller.state().partition(partition)?;
+            let brokers = Vec::from_iter(state.replicas.iter().map(|&id| &self.spec.brokers[id]));
+            let needed = full.iter().filter(|it| it.resource.serves(&brokers));
+            let machines = state
+                .replicas
+                .iter()
+                .map(|&id| &self.environment.machines[id]);
+            let handlers = machines.filter_map(|it| it.saturated_until);
+            needed.filter_map(|it| it.last_full).chain(handlers).max()
+        })
+    }
+
+    /// Measures how far replicas and consumers are behind. Forecasts use the trend of these readings.
+    pub(super) fn read_backlog(&mut self, now: SimTime) {
+        let monitor = &mut self.environment.monitor;
+        let pending = self.operators.values().flat_map(Operator::pending_moves);
+        monitor.read_backlog(view!(self), &self.arena.records, pending, now);
+        monitor.sample_consumers(&self.spec, view!(self), &self.consumers, now);
+    }
+}
