@@ -269,7 +269,7 @@ fn run_scenario(
         .iter()
         .zip(&spec.faults)
         .filter(|(_, fault)| !fault.can_repeat())
-        .filter_map(|(periods, fault)| Some((fault.name.clone(), ms(periods.first()?.0))))
+        .filter_map(|(periods, fault)| Some((fault.name.clone(), ms(periods.first()?.period.0))))
         .collect();
     let mut rules = Vec::new();
     for own in plan.scenario.rules() {
@@ -287,7 +287,9 @@ fn run_scenario(
         results_differ: !rules.is_empty() || results_differ(&details),
         rules,
         fault_starts_ms,
-        fault_repetitions_ms: repetitions.map(|it| (ms(it.0), ms(it.1))).collect(),
+        fault_repetitions_ms: repetitions
+            .map(|it| (ms(it.period.0), ms(it.period.1)))
+            .collect(),
         outline: Outline::of(plan.scenario.source_text())?,
         ineffective_faults: faults
             .filter(|(_, count)| *count == 0)

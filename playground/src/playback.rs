@@ -5,11 +5,11 @@ use std::cmp::Reverse;
 use isrlab_reports::figure::Span;
 use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
-use isrlab_reports::run_log::{PartitionHistory, RunDetails};
+use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails};
 use isrlab_runner::Plan;
-use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource};
+use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource, Scope};
 use isrlab_sim::protocol::{Acks, IsrProfile};
-use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
+use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, Node};
 use serde::Serialize;
 
 use crate::frames::{DrawnNode, Frames};
@@ -107,8 +107,8 @@ struct LinkState {
     windows: Vec<Span>,
 }
 
-fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Span> {
-    let windows = windows_ns.iter();
+fn windows_ms<'a>(windows_ns: impl IntoIterator<Item = &'a (u64, u64)>) -> Vec<Span> {
+    let windows = windows_ns.into_iter();
     windows
         .map(|&(from, until)| (ms(from), ms(until)))
         .collect()
@@ -137,10 +137,7 @@ impl Playback {
                 || kept.contains(&index))
             .then(|| History::of(history, weak_topics.contains(&&name.topic))),
         });
-        let faults = spec
-            .faults
-            .iter()
-            .zip(run.faults.iter().map(|it| windows_ms(it)));
+        let faults = spec.faults.iter().zip(&run.faults);
         let events = explain(run.logged(plan), None)
             .into_iter()
             .map(|step| Event {
@@ -151,12 +148,12 @@ impl Playback {
             });
         let failovers = faults
             .clone()
-            .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover));
+            .filter(|(fault, _)| matches!(fault.effect, Effect::Controller(..)));
         let saturations = log.series.utilisation().into_iter().filter_map(|series| {
             LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
         });
         let link_faults =
-            faults.filter_map(|(fault, windows)| LinkState::of_fault(spec, fault, windows));
+            faults.filter_map(|(fault, all)| LinkState::of_fault(spec, &fault.effect, all));
         let traffic = run
             .summary
             .history
@@ -176,14 +173,14 @@ impl Playback {
             session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
             lag_time_max: (spec.profile.isr_profile != IsrProfile::MaxMessages)
                 .then(|| ms(spec.replication.replica_lag_time_max.as_nanos())),
-            brokers: brokers(run),
+            brokers: brokers(run, plan),
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.reader_names().cloned().collect(),
             interval: ms(run.summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             link_states: link_faults.chain(saturations).collect(),
-            controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),
+            controller_outages: windows_ms(failovers.flat_map(|it| it.1).map(|it| &it.period)),
             losses: losses
                 .map(|it| (ms(it.at.as_nanos()), it.partition, it.records))
                 .collect(),
@@ -193,27 +190,19 @@ impl Playback {
     }
 }
 
-fn brokers(run: &RunDetails) -> Vec<Broker> {
+fn brokers(run: &RunDetails, plan: &Plan) -> Vec<Broker> {
     use BrokerChangeKind::{Registered, Started, Unfenced};
     let (mut changes, mut degradations) = (Vec::new(), Vec::new());
-    let mut periods = Vec::from_iter(run.faults.iter().map(|it| it.iter()));
     for (at, change) in &run.log.changes {
         if let Change::Broker(change) = change {
             changes.push((ms(at.as_nanos()), change));
         }
-        let Change::FaultStarted {
-            fault: index,
-            broker,
-        } = change
-        else {
-            continue;
-        };
-        let fault = &run.spec.faults[*index];
-        if let Some(name) = fault.kind.symptom()
-            && let Some(&window) = periods[*index].next()
-        {
-            let brokers = broker.iter().chain(&fault.brokers);
-            degradations.extend(brokers.map(|&id| (id, window, name)));
+    }
+    for (fault, occurrences) in plan.scenario.file().faults.iter().zip(&run.faults) {
+        for it in occurrences {
+            if let (Some(name), Scope::Brokers(ids)) = (fault.kind.symptom(), &it.scope) {
+                degradations.extend(ids.iter().map(|&id| (id, it.period, name)));
+            }
         }
     }
     for series in run.log.series.utilisation() {
@@ -303,40 +292,29 @@ fn brokers_and_clients(spec: &ClusterSpec) -> Vec<DrawnNode> {
 }
 
 impl LinkState {
-    fn of_fault(spec: &ClusterSpec, fault: &FaultSpec, windows: Vec<Span>) -> Option<LinkState> {
-        let ends = || {
-            let clients = match &fault.client {
-                Some(LinkEnd::Broker(id)) => vec![DrawnNode::Broker(*id)],
-                Some(LinkEnd::Client(name)) => drawn_nodes(spec, &[Node::Client(name.clone())]),
-                None => brokers_and_clients(spec),
-            };
-            match Vec::from_iter(
-                fault
-                    .broker_id()
-                    .iter()
-                    .chain(&fault.brokers)
-                    .map(|&id| DrawnNode::Broker(id)),
-            ) {
-                servers if servers.is_empty() => [clients, broker_nodes(spec, None)],
-                servers => [clients, servers],
-            }
+    fn of_fault(spec: &ClusterSpec, effect: &Effect, all: &[Occurrence]) -> Option<LinkState> {
+        let (
+            Effect::Links(_, how, _),
+            Scope::Links {
+                from,
+                to,
+                both_ways,
+            },
+        ) = (effect, &all.first()?.scope)
+        else {
+            return None;
         };
-        let ([from, to], both_ways, state) = match fault.kind {
-            FaultKind::Partition => {
-                let ends = [&fault.from, &fault.to].map(|nodes| drawn_nodes(spec, nodes));
-                (ends, fault.both_ways, "cut")
-            }
-            FaultKind::LinkStall => (ends(), true, "cut"),
-            FaultKind::LinkDelay => (ends(), true, "slow"),
-            FaultKind::LinkLoss => (ends(), true, "lossy"),
-            _ => return None,
-        };
+        let drawn = |side: &Option<Vec<Node>>| side.as_ref().map(|it| drawn_nodes(spec, it));
         Some(LinkState {
-            from,
-            to,
-            both_ways,
-            state,
-            windows,
+            from: drawn(from).unwrap_or_else(|| brokers_and_clients(spec)),
+            to: drawn(to).unwrap_or_else(|| broker_nodes(spec, None)),
+            both_ways: *both_ways,
+            state: match how {
+                Impairment::Stall => "cut",
+                Impairment::Delay(_) => "slow",
+                Impairment::Loss(_) => "lossy",
+            },
+            windows: windows_ms(all.iter().map(|it| &it.period)),
         })
     }
 

@@ -10,7 +10,7 @@ use isrlab_sim::event::{
     BrokerChangeKind, Change, Evaluation, Event, Evidence, Interest, IsrAuthor, Observer,
     RecordEvent, StepKind,
 };
-use isrlab_sim::spec::{ClusterSpec, LinkEnd, Node};
+use isrlab_sim::spec::{ClusterSpec, Effect, LinkEnd, LinkSet, Node};
 use isrlab_sim::summary::RunSummary;
 use serde::Serialize;
 use serde_json::json;
@@ -160,7 +160,7 @@ impl Observer for Tracer<'_> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let Event::Change(Change::FaultStarted { fault, broker }) = *event {
+        if let Event::Change(Change::FaultStarted { fault, broker, .. }) = *event {
             self.fault_brokers[fault] = broker;
         }
         let is_change = matches!(event, Event::Change(_));
@@ -238,7 +238,9 @@ impl Observer for Tracer<'_> {
                         Change::FaultStarted { fault, .. } | Change::FaultEnded { fault },
                     ) => {
                         brokers.extend(self.fault_brokers[*fault]);
-                        if let Some(LinkEnd::Broker(id)) = self.spec.faults[*fault].client {
+                        if let Effect::Links(links, ..) = &self.spec.faults[*fault].effect
+                            && let LinkSet::Connections(Some(LinkEnd::Broker(id)), _) = *links
+                        {
                             brokers.push(id);
                         }
                     }

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{Cause, Resource};
-use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, Node};
+use isrlab_sim::spec::{
+    BrokerFault, ClusterSpec, Command, Device, Effect, FaultSpec, Impairment, ManualElection, Node,
+    PartitionAction, Stop, Target,
+};
 use isrlab_sim::summary::RunSummary;
 
 /// The fastest recorded network card, in bytes per second.
@@ -31,27 +35,28 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
     });
     let has_loss = (summary.history.losses.iter())
         .any(|it| matches!(it.cause, Cause::AcksZero | Cause::AcksOne));
-    let faults = faults.iter().filter_map(|fault| match fault.kind {
-        FaultKind::SlowDisk => Some("disks"),
-        FaultKind::PowerLoss => Some("power loss"),
-        FaultKind::LinkLoss => Some("packet loss"),
-        FaultKind::OffloadRecords => Some("tiered storage"),
-        FaultKind::ControllerFailover if spec.profile.controller.has_zookeeper() => {
+    let handover = has_loss.then_some(HANDOVER);
+    let faults = faults.iter().filter_map(|fault| match &fault.effect {
+        Effect::Brokers(target, fault) => match *fault {
+            BrokerFault::DiskDelay { .. } | BrokerFault::Limit(Device::Disk, ..) => Some("disks"),
+            BrokerFault::Stop(Stop::PowerLoss(_), _) => Some("power loss"),
+            BrokerFault::Pause(length) if wakes_as_leader(spec, target, length) => {
+                Some("the ISR check of a waking leader")
+            }
+            BrokerFault::Pause(_) | BrokerFault::Stop(Stop::Shutdown, _) => handover,
+            _ => None,
+        },
+        Effect::Links(_, Impairment::Loss(_), _) => Some("packet loss"),
+        Effect::Partition(_, PartitionAction::OffloadRecords) => Some("tiered storage"),
+        Effect::Controller(..) if spec.profile.controller.has_zookeeper() => {
             Some("the failover of a ZooKeeper controller")
         }
-        FaultKind::Pause if wakes_as_leader(spec, fault) => {
-            Some("the ISR check of a waking leader")
-        }
-        FaultKind::Pause
-        | FaultKind::Shutdown
-        | FaultKind::RollingRestart
-        | FaultKind::Election
-        | FaultKind::PreferredElection
-        | FaultKind::Reassignment
-            if has_loss && !fault.crashes =>
-        {
-            Some(HANDOVER)
-        }
+        Effect::Restarts(_, how) if !how.crashes && !how.replaces_disk => handover,
+        Effect::Admin(
+            Command::PreferLeader(..)
+            | Command::Elect(_, ManualElection::Preferred)
+            | Command::Reassign(_),
+        ) => handover,
         _ => None,
     });
     let partitions = spec.topics.iter().flat_map(|it| &it.partitions);
@@ -81,26 +86,26 @@ fn has_rebalance_loss(spec: &ClusterSpec, summary: &RunSummary) -> bool {
 }
 
 /// Whether the fault names this broker, or a role that any broker can have.
-fn may_affect(fault: &FaultSpec, id: i32) -> bool {
-    fault.brokers.contains(&id)
-        || (fault.brokers.is_empty() && fault.broker_id().is_none_or(|it| it == id))
+fn may_affect(target: &Target, id: i32) -> bool {
+    target.ids().contains(&id) || target.ids().is_empty()
 }
 
 /// Whether a pause of an initial leader makes its followers look late, but does not end its session.
-fn wakes_as_leader(spec: &ClusterSpec, pause: &FaultSpec) -> bool {
+fn wakes_as_leader(spec: &ClusterSpec, target: &Target, length: SimDuration) -> bool {
     let settings = &spec.replication;
     let mut partitions = spec.topics.iter().flat_map(|it| &it.partitions);
-    (settings.replica_lag_time_max..settings.session_timeout(&spec.profile)).contains(&pause.length)
-        && partitions.any(|it| may_affect(pause, it.replicas[0]))
+    (settings.replica_lag_time_max..settings.session_timeout(&spec.profile)).contains(&length)
+        && partitions.any(|it| may_affect(target, it.replicas[0]))
 }
 
 fn has_fast_card(spec: &ClusterSpec, faults: &[&FaultSpec], id: i32) -> bool {
     let broker = spec.brokers.iter().filter(|it| it.id == id);
-    let faults = faults
-        .iter()
-        .filter(|it| it.kind == FaultKind::SlowNetwork && may_affect(it, id));
+    let faults = faults.iter().map(|it| match &it.effect {
+        Effect::Brokers(target, BrokerFault::Limit(Device::Card, limit, _)) => {
+            may_affect(target, id).then_some(*limit)
+        }
+        _ => None,
+    });
     let limits = broker.map(|it| it.machine.inbound.max(it.machine.outbound));
-    limits
-        .chain(faults.map(|it| it.limit))
-        .any(|it| it > Some(CARD_MAX))
+    limits.chain(faults).any(|it| it > Some(CARD_MAX))
 }

@@ -233,6 +233,17 @@ fault = [
 }
 
 #[test]
+fn an_incident_names_only_the_faults_that_touch_its_partition() {
+    let lab = Lab::new();
+    let scenario = include_str!("../../../scenarios/tests/cases/clients/innocent-fault.toml");
+    lab.write("case.toml", scenario);
+    lab.run_line("isrlab replay case.toml --out a").code(0);
+    let table = lab.read("a/incidents.csv");
+    assert!(table.contains("during fault slow"), "{table}");
+    assert!(!table.contains("innocent"), "{table}");
+}
+
+#[test]
 fn a_wait_for_a_resumed_follower_names_it() {
     let lab = Lab::new();
     let text = r#"title = "t"

@@ -1,7 +1,7 @@
 //! Finds the signs that the machine was too slow for a run. Times are milliseconds since the start of the scenario.
 
 use isrlab_sim::history::Findings;
-use isrlab_sim::spec::{FaultKind, Node};
+use isrlab_sim::spec::{BrokerFault, Effect, LinkSet, Node, Stop};
 
 use crate::driver::Applied;
 use crate::plan::{Plan, early_wait_ms};
@@ -90,14 +90,17 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
     let session_ms = plan.spec.replication.broker_session_timeout.as_millis();
     plan.spec.faults.iter().enumerate().any(|(index, fault)| {
         let is_target = applied.brokers.get(&index) == Some(&broker);
-        let start = fault.at.as_millis();
-        let end = start + fault.active_time().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
-        match fault.kind {
+        let start = fault.schedule.at.as_millis();
+        let end =
+            start + fault.effect.active_time().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
+        match &fault.effect {
             // A shutdown lasts until the broker reaches the controller.
-            FaultKind::Shutdown | FaultKind::BrokerReplacement => is_target && start <= at_ms,
-            FaultKind::ControllerFailover => (start..end).contains(&at_ms),
-            FaultKind::Partition => {
-                let is_member = |node| fault.from.contains(&node) || fault.to.contains(&node);
+            Effect::Brokers(_, BrokerFault::Stop(Stop::Shutdown, _)) | Effect::Restarts(..) => {
+                is_target && start <= at_ms
+            }
+            Effect::Controller(..) => (start..end).contains(&at_ms),
+            Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
+                let is_member = |node| from.contains(&node) || to.contains(&node);
                 is_member(Node::Controller)
                     && is_member(Node::Broker(broker))
                     && (start..end).contains(&at_ms)

@@ -8,10 +8,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef};
+use isrlab_sim::spec::{
+    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, ManualElection, MirrorStop,
+    PartitionRef, Restart, Stop, Target,
+};
 
 use crate::clients::Clients;
-use crate::faults::is_admin_action;
 use crate::metadata::PartitionMetadata;
 use crate::recording::RecordedAction;
 use crate::{Action, Cluster, Phase, Result};
@@ -83,7 +85,9 @@ pub(crate) fn apply_faults(
         monitor.check()?;
         driver.cluster.limit_cards(SimTime::from_millis(now))?;
         ids.iter().try_for_each(|&id| driver.poll(id, now))?;
-        while let Some((index, fault)) = faults.next_if(|(_, fault)| fault.at.as_millis() <= now) {
+        while let Some((index, fault)) =
+            faults.next_if(|(_, fault)| fault.schedule.at.as_millis() <= now)
+        {
             driver.apply(index, fault)?;
         }
         sleep(POLL_INTERVAL);
@@ -155,43 +159,52 @@ impl Driver<'_, '_> {
     }
 
     fn apply(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
-        let (plan, at) = (self.cluster.plan, fault.at.as_millis());
-        let end = at + fault.active_time().as_millis();
-        match fault.kind {
-            _ if is_admin_action(fault.kind) => self.administer(index, fault),
-            FaultKind::ControllerFailover => {
+        let (plan, at) = (self.cluster.plan, fault.schedule.at.as_millis());
+        let end = at + fault.effect.active_time().as_millis();
+        match fault.effect {
+            Effect::Admin(ref command) => self.administer(index, command),
+            Effect::Controller(how, _) => {
                 let (id, starts_at) = (plan.controller, end.saturating_sub(CONTROLLER_STARTUP_MS));
                 if self.node(id).state == State::Stopped {
                     self.node(id).starts_at = self.node(id).starts_at.max(Some(starts_at));
                     Ok(())
-                } else if fault.pauses {
+                } else if how == FailoverCause::Pause {
                     self.pause(id, end)
                 } else {
                     self.kill(id, Some(starts_at))
                 }
             }
-            FaultKind::MirrorRestart | FaultKind::MirrorCrash => {
+            Effect::Mirror(_, how, _) => {
                 let id = plan.mirror.expect("the scenario has a mirror");
-                match fault.kind {
+                match how {
                     _ if self.node(id).state == State::Stopped => self.skip(index),
-                    FaultKind::MirrorCrash => self.kill(id, Some(end)),
-                    _ => {
+                    MirrorStop::Crash => self.kill(id, Some(end)),
+                    MirrorStop::Graceful => {
                         self.node(id).starts_at = Some(end);
                         self.terminate(id, None)
                     }
                 }
             }
-            FaultKind::Pause | FaultKind::Crash | FaultKind::DiskLoss | FaultKind::Shutdown => {
-                self.apply_to_broker(index, fault)
+            Effect::Brokers(
+                Target::One(broker),
+                ref how @ (BrokerFault::Pause(_) | BrokerFault::Stop(..)),
+            ) => self.apply_to_broker(index, broker, how, end),
+            Effect::Restarts(Target::One(BrokerRef::Id(id)), how) => {
+                self.replace(index, at, id, how)
             }
-            FaultKind::BrokerReplacement => self.replace(index, at, fault),
             // The proxies and the cards apply the others.
             _ => Ok(()),
         }
     }
 
-    fn apply_to_broker(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
-        let id = match fault.broker.expect("the plan refuses lists of brokers") {
+    fn apply_to_broker(
+        &mut self,
+        index: usize,
+        broker: BrokerRef,
+        fault: &BrokerFault,
+        end: u64,
+    ) -> Result<()> {
+        let id = match broker {
             BrokerRef::Id(id) => id,
             BrokerRef::LeaderOf { topic, partition } => {
                 self.metadata((topic, partition))?.latest_leader().broker
@@ -203,31 +216,29 @@ impl Driver<'_, '_> {
             return self.skip(index);
         }
         self.applied.brokers.insert(index, id);
-        let end = (fault.at + fault.active_time()).as_millis();
-        match fault.kind {
-            FaultKind::Pause => self.pause(id, end),
-            FaultKind::Crash => self.kill(id, fault.restart_after.map(|_| end)),
-            FaultKind::DiskLoss => {
-                self.kill(id, fault.restart_after.map(|_| end))?;
+        match fault {
+            BrokerFault::Pause(_) => self.pause(id, end),
+            BrokerFault::Stop(Stop::Crash, after) => self.kill(id, after.map(|_| end)),
+            BrokerFault::Stop(Stop::DiskLoss, after) => {
+                self.kill(id, after.map(|_| end))?;
                 self.act(Action::LoseDisk, id)
             }
-            FaultKind::Shutdown if state == State::Running => {
-                self.terminate(id, fault.restart_after.map(|after| after.as_millis()))
+            BrokerFault::Stop(Stop::Shutdown, after) if state == State::Running => {
+                self.terminate(id, after.map(|after| after.as_millis()))
             }
             _ => self.skip(index),
         }
     }
 
     /// Stops a broker unless it is down, and starts it with an empty disk. The plan accepts no other restart.
-    fn replace(&mut self, index: usize, at: u64, fault: &FaultSpec) -> Result<()> {
-        let id = fault.broker_id().expect("the plan requires an id");
+    fn replace(&mut self, index: usize, at: u64, id: i32, how: Restart) -> Result<()> {
         self.applied.brokers.insert(index, id);
         let node = self.node(id);
-        let after = fault.restart_after.unwrap_or_default().as_millis();
+        let after = how.after.as_millis();
         node.is_replaced = true;
         match node.state {
             State::Stopped => node.starts_at = Some(at + after),
-            _ if fault.crashes => self.kill(id, Some(at + after))?,
+            _ if how.crashes => self.kill(id, Some(at + after))?,
             _ => self.terminate(id, Some(after))?,
         }
         Ok(())
@@ -267,7 +278,7 @@ impl Driver<'_, '_> {
     }
 
     /// Sends the commands of an admin action to `OperatorClients.java`.
-    fn administer(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
+    fn administer(&mut self, index: usize, request: &Command) -> Result<()> {
         let plan = self.cluster.plan;
         let controller = self.nodes[&plan.controller];
         if controller.state == State::Stopped || controller.paused_until.is_some() {
@@ -278,26 +289,24 @@ impl Driver<'_, '_> {
             let topic = &plan.spec.topics[topic].name;
             format!("{index} {action} {topic} {partition}{numbers}")
         };
-        let partition = fault.partition;
-        let line = match fault.kind {
-            FaultKind::Reassignment => {
-                for (&partition, replicas) in &fault.reassignment.targets {
+        let line = match *request {
+            Command::Reassign(ref moves) => {
+                for (&partition, replicas) in &moves.targets {
                     self.clients
                         .command(&command("reassign", partition, replicas))?;
                 }
                 return Ok(());
             }
-            FaultKind::CancelReassignment => command("cancel", partition, &[]),
-            FaultKind::PreferredElection => command("elect-preferred", partition, &[]),
-            FaultKind::UncleanElection => command("elect-unclean", partition, &[]),
-            FaultKind::MinIsrChange => command(
-                "set-min-isr",
-                partition,
-                &[fault.min_insync_replicas as i32],
-            ),
+            Command::CancelReassignment(partition) => command("cancel", partition, &[]),
+            Command::Elect(partition, ManualElection::Preferred) => {
+                command("elect-preferred", partition, &[])
+            }
+            Command::Elect(partition, ManualElection::Unclean) => {
+                command("elect-unclean", partition, &[])
+            }
+            Command::SetMinIsr(topic, value) => command("set-min-isr", (topic, 0), &[value as i32]),
             // Kafka elects only the preferred replica, so the operator first changes the order.
-            FaultKind::Election => {
-                let leader = fault.broker_id().expect("an election names a leader");
+            Command::PreferLeader(partition, leader) => {
                 let mut state = self.metadata(partition)?.state().clone();
                 if state.removing.contains(&leader) {
                     return self.skip(index);
@@ -307,7 +316,6 @@ impl Driver<'_, '_> {
                     .command(&command("reassign", partition, &state.replicas))?;
                 command("elect-preferred", partition, &[])
             }
-            _ => unreachable!("only admin actions are passed"),
         };
         self.clients.command(&line)
     }

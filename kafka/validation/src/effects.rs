@@ -52,11 +52,12 @@ pub(crate) fn results(
             status,
         };
         let events = fault
+            .schedule
             .after
             .map(|it| events(it.event, seen, logs, controller_log));
         let (count, starts) = (results.len(), plan.fault_starts.iter().enumerate());
         for (index, start) in starts.filter(|(_, start)| start.name == fault.name) {
-            let waiting = fault.at.as_millis() as i64..=start.at_ms as i64;
+            let waiting = fault.schedule.at.as_millis() as i64..=start.at_ms as i64;
             let is_trigger = |&(at, subject): &(i64, i32)| {
                 waiting.contains(&(at - seen.window.start))
                     && start.subject.is_none_or(|id| id == subject)

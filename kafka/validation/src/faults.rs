@@ -1,7 +1,8 @@
 //! Queries about the faults of a scenario.
 
-use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec};
+use isrlab_scenarios::file::FaultKind;
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, FaultSpec, Schedule};
 
 use crate::recording::FaultStart;
 use crate::{Error, Result};
@@ -45,30 +46,25 @@ pub(crate) fn advice(kind: FaultKind) -> &'static str {
 }
 
 /// Returns whether the proxies apply this fault.
-pub(crate) fn is_network_fault(kind: FaultKind) -> bool {
-    use FaultKind::*;
-    matches!(kind, LinkDelay | LinkStall | Partition | MetadataDelay)
+pub(crate) fn is_network_fault(fault: &FaultSpec) -> bool {
+    matches!(
+        fault.effect,
+        Effect::Links(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_))
+    )
 }
 
-/// Returns whether an operator applies this fault, with a request to the controller.
-pub(crate) fn is_admin_action(kind: FaultKind) -> bool {
-    use FaultKind::*;
-    matches!(
-        kind,
-        Election
-            | Reassignment
-            | CancelReassignment
-            | PreferredElection
-            | UncleanElection
-            | MinIsrChange
-    )
+/// Returns the time from the start of a fault to its end. The fault must happen once.
+pub(crate) fn period(fault: &FaultSpec) -> std::ops::Range<SimTime> {
+    fault.schedule.at..fault.schedule.at + fault.effect.active_time()
 }
 
 /// Returns the start time of each repetition of a fault.
 pub(crate) fn start_times(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item = SimTime> {
     let end = spec.end_of_load();
-    let all = std::iter::successors(Some(fault.at), |at| fault.every.map(|every| *at + every));
-    all.take_while(move |at| *at < fault.until.unwrap_or(end).min(end))
+    let all = std::iter::successors(Some(fault.schedule.at), |at| {
+        fault.schedule.every.map(|every| *at + every)
+    });
+    all.take_while(move |at| *at < fault.schedule.until.unwrap_or(end).min(end))
 }
 
 /// Returns one fault for each of the `starts`. It happens once, at that time.
@@ -80,15 +76,16 @@ pub(crate) fn at_fixed_times(
         let fault = faults.iter().find(|fault| fault.name == start.name);
         let unknown = || Error::Invalid(format!("the scenario has no fault {}", start.name));
         let fault = fault.ok_or_else(unknown)?;
+        let mut effect = fault.effect.clone();
+        if let Some(id) = start.subject
+            && let Effect::Brokers(target, _) | Effect::Restarts(target, _) = &mut effect
+        {
+            *target = id.into();
+        }
         Ok(FaultSpec {
             name: format!("{}-{index}", fault.name),
-            broker: start.subject.map(BrokerRef::Id).or(fault.broker),
-            at: SimTime::from_millis(start.at_ms),
-            spread: SimDuration::ZERO,
-            every: None,
-            until: None,
-            after: None,
-            ..fault.clone()
+            schedule: Schedule::once(SimTime::from_millis(start.at_ms)),
+            effect,
         })
     };
     starts.iter().enumerate().map(fix).collect()

@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::spec::{BrokerSpec, ClusterSpec, ConsumerSpec, ThrottleSide};
+use isrlab_sim::spec::{
+    BrokerFault, BrokerSpec, ClusterSpec, ConsumerSpec, Device, Effect, ThrottleSide,
+};
+
+use crate::faults::period;
 
 /// Whether throughput decides the result, so that totals are compared in place of single events.
 pub(crate) fn is_about_capacity(spec: &ClusterSpec) -> bool {
@@ -33,11 +37,11 @@ pub(crate) fn card_limits(
     broker: &BrokerSpec,
     now: SimTime,
 ) -> [Option<u64>; 2] {
-    let slowed = spec.faults.iter().filter_map(|fault| {
-        let is_active = (fault.at..fault.at + fault.length).contains(&now);
-        fault
-            .limit
-            .filter(|_| is_active && fault.broker_id() == Some(broker.id))
+    let slowed = spec.faults.iter().filter_map(|fault| match &fault.effect {
+        Effect::Brokers(target, BrokerFault::Limit(Device::Card, limit, _)) => {
+            (period(fault).contains(&now) && target.ids() == [broker.id]).then_some(*limit)
+        }
+        _ => None,
     });
     [broker.machine.inbound, broker.machine.outbound].map(|own| slowed.clone().chain(own).min())
 }

@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
-use isrlab_sim::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, Node};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Impairment, LinkSpec, Node};
 
-use crate::faults::is_network_fault;
+use crate::faults::{is_network_fault, period};
 use crate::proxy::{Gate, Message};
 
 /// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
@@ -33,7 +33,7 @@ pub(crate) fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
 /// Whether the scenario has latencies or network faults, which only proxies can apply.
 pub(crate) fn needs_proxies(spec: &ClusterSpec) -> bool {
     let mut faults = spec.faults.iter();
-    !custom_links(spec).is_empty() || faults.any(|fault| is_network_fault(fault.kind))
+    !custom_links(spec).is_empty() || faults.any(is_network_fault)
 }
 
 /// Removes the limit of socket buffers from a simulation whose real run has proxies.
@@ -104,11 +104,11 @@ pub(crate) fn gate(
         };
         // A broker fetches metadata on a connection of its own.
         let delays = spec.faults.iter().filter(|fault| {
-            (fault.kind, fault.broker_id()) == (FaultKind::MetadataDelay, broker)
-                && fault.at <= sent
+            matches!(&fault.effect, Effect::Brokers(it, BrokerFault::MetadataDelay(_)) if it.ids() == broker.as_slice())
+ && fault.schedule.at <= sent
                 && message.client.starts_with("raft-client-")
         });
-        let arrives = delays.map(|it| it.at + it.length).fold(arrives, Ord::max);
+        let arrives = delays.map(|it| period(it).end).fold(arrives, Ord::max);
         let arrives = Duration::from_nanos(arrives.min(released).as_nanos());
         std::thread::sleep(arrives.saturating_sub(start.elapsed()));
     }))
@@ -123,56 +123,39 @@ fn arrival(
     random: &mut Stream,
 ) -> SimTime {
     let link = link_between(spec, ends);
-    let (latency, [sender, receiver]) = if is_response {
-        (link.response_latency, [ends[1], ends[0]])
+    let latency = if is_response {
+        link.response_latency
     } else {
-        (link.request_latency, ends)
+        link.request_latency
     };
     let mut latency = latency.sample(random);
     let mut held_until = sent;
     for fault in &spec.faults {
-        let end = fault.at + fault.active_time();
-        if !(fault.at..end).contains(&sent) {
-            continue;
-        }
-        let is_selected = selector_matches(fault.client.as_ref(), fault.broker_id(), ends);
-        let (from, to) = (&fault.from, &fault.to);
-        let crosses = |from: &[Node], to: &[Node]| from.contains(sender) && to.contains(receiver);
-        match fault.kind {
-            FaultKind::LinkDelay if is_selected => latency += fault.extra,
-            FaultKind::LinkStall if is_selected => held_until = held_until.max(end),
-            FaultKind::Partition if crosses(from, to) || (fault.both_ways && crosses(to, from)) => {
-                held_until = held_until.max(end);
+        if let Effect::Links(links, how, _) = &fault.effect
+            && period(fault).contains(&sent)
+            && links.directions(ends)[usize::from(is_response)]
+        {
+            match *how {
+                Impairment::Stall => held_until = held_until.max(period(fault).end),
+                Impairment::Delay(extra) => latency += extra,
+                Impairment::Loss(_) => unreachable!("the plan refuses it"),
             }
-            _ => {}
         }
     }
     held_until.max(sent + latency)
 }
 
 fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
-    let other = spec
-        .links
-        .overrides
-        .iter()
-        .find(|other| selector_matches(Some(&other.client), other.broker, ends));
+    let other = spec.links.overrides.iter().find(|other| {
+        other.client.is(ends[0])
+            && matches!(*ends[1], Node::Broker(id) if other.broker.is_none_or(|it| it == id))
+    });
     match (other, ends) {
         (Some(other), _) => &other.link,
         (_, [_, Node::Controller]) => &spec.controller_link,
         (_, [Node::Broker(_), _]) => &spec.links.follower,
         _ => &spec.links.producer,
     }
-}
-
-/// Whether a connection goes from `client` to `broker`. `None` matches any client or any broker.
-/// `ends` are the client and the server of the connection.
-fn selector_matches(client: Option<&LinkEnd>, broker: Option<i32>, ends: [&Node; 2]) -> bool {
-    let is_client = client.is_none_or(|client| match (client, ends[0]) {
-        (LinkEnd::Broker(one), Node::Broker(other)) => one == other,
-        (LinkEnd::Client(one), Node::Client(other)) => one == other,
-        _ => false,
-    });
-    is_client && matches!(ends[1], Node::Broker(id) if broker.is_none_or(|broker| broker == *id))
 }
 
 #[cfg(test)]

@@ -10,13 +10,13 @@ use isrlab_sim::history::{CheckerConfig, Findings};
 use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::spec::clock::TimestampUnit;
 use isrlab_sim::spec::{
-    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FaultTrigger, Node, PartitionRef,
-    PartitionStart, Retention, TimerPhases,
+    BrokerFault, BrokerRef, BrokerSpec, ClusterSpec, Effect, FaultSpec, FaultTrigger, LinkSet,
+    Node, PartitionRef, PartitionStart, Retention, Target, TimerPhases,
 };
 use isrlab_sim::{RunOptions, Simulation};
 use serde::Serialize;
 
-use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_admin_action, is_network_fault};
+use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_network_fault};
 use crate::limits::{
     has_share_group_or_mirror, has_throttle, has_wide_reader, is_about_capacity, starts_late,
     throttled_replicas,
@@ -108,7 +108,7 @@ impl Observer for Schedule {
                     records,
                 });
             }
-            Event::Change(Change::FaultStarted { fault, broker }) => {
+            Event::Change(Change::FaultStarted { fault, broker, .. }) => {
                 self.faults.push((fault, at));
                 self.brokers.extend(broker.map(|broker| (fault, broker)));
             }
@@ -155,8 +155,9 @@ impl Plan {
             FaultStart {
                 name: spec.faults[index].name.clone(),
                 at_ms: at.as_millis(),
-                subject: (spec.faults[index].broker == Some(BrokerRef::Subject))
-                    .then(|| schedule.brokers[&index]),
+                subject: (spec.faults[index].effect.target()
+                    == Some(Target::One(BrokerRef::Subject)))
+                .then(|| schedule.brokers[&index]),
             }
         }));
         let written_faults = spec.faults.clone();
@@ -206,7 +207,9 @@ impl Plan {
             "MirrorClients"
         } else if !self.spec.lag.share_groups.is_empty() {
             "ShareClients"
-        } else if has_throttle(&self.spec) || faults.any(|fault| is_admin_action(fault.kind)) {
+        } else if has_throttle(&self.spec)
+            || faults.any(|fault| matches!(fault.effect, Effect::Admin(_)))
+        {
             "OperatorClients"
         } else {
             "Clients"
@@ -481,24 +484,28 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     }
     let has_zookeeper = spec.profile.controller.has_zookeeper();
     spec.faults.iter().try_for_each(|fault| {
-        let mut nodes = fault.from.iter().chain(&fault.to);
-        let affects_controller = fault.kind == FaultKind::ControllerFailover
-            || fault.kind == FaultKind::MetadataDelay
-            || nodes.any(|node| *node == Node::Controller);
-        let has_role = matches!(fault.broker, Some(BrokerRef::LeaderOf { .. }));
-        let has_id = fault.broker_id().is_some();
-        let needs_id = fault.limit.is_some()
-            || fault.kind.restarts_brokers()
-            || has_role && is_network_fault(fault.kind);
-        let awaits_session = fault.after.is_some_and(|after| {
+        let affects_controller = match &fault.effect {
+            Effect::Controller(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_)) => true,
+            Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
+                from.iter().chain(to).any(|it| *it == Node::Controller)
+            }
+            _ => false,
+        };
+        let target = fault.effect.target();
+        let has_role = matches!(target, Some(Target::One(BrokerRef::LeaderOf { .. })));
+        let has_id = matches!(target, Some(Target::One(BrokerRef::Id(_))));
+        let needs_id = fault.effect.device().is_some()
+            || matches!(fault.effect, Effect::Restarts(..))
+            || has_role && is_network_fault(fault);
+        let awaits_session = fault.schedule.after.is_some_and(|after| {
             use FaultTrigger::*;
             matches!(
                 after.event,
                 BrokerFenced | BrokerUnfenced | BrokerRegistered
             )
         });
-        let moves = &fault.reassignment;
-        let is_admin = is_admin_action(fault.kind);
+        let moves = fault.effect.reassignment();
+        let is_admin = matches!(fault.effect, Effect::Admin(_));
         reject(
             &format!("fault.{}", fault.name),
             &[
@@ -508,13 +515,13 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
                 ),
                 (
                     ": a fault on a rack or a list of brokers",
-                    !fault.brokers.is_empty(),
+                    matches!(target, Some(Target::List(_))),
                 ),
                 (
                     ".concurrency",
-                    moves
-                        .concurrency
-                        .is_some_and(|most| most < moves.targets.len()),
+                    moves.is_some_and(|it| {
+                        it.concurrency.is_some_and(|most| most < it.targets.len())
+                    }),
                 ),
                 (".broker: a role in place of an id", needs_id && !has_id),
                 (

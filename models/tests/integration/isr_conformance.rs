@@ -8,8 +8,8 @@ use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
 use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec,
-    PartitionSpec, PartitionStart, ProducerSpec, TimerPhases, TopicSpec,
+    Arrivals, BrokerFault, BrokerSpec, ClusterSpec, Effect, FaultSpec, LagSpec, LinkSpec,
+    LinksSpec, PartitionSpec, PartitionStart, ProducerSpec, Schedule, TimerPhases, TopicSpec,
 };
 use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
@@ -84,11 +84,8 @@ impl Shape {
         }
         let pause = |(index, (at, length)): (usize, (u64, u64))| FaultSpec {
             name: format!("pause-{index}"),
-            kind: FaultKind::Pause,
-            broker: Some((index as i32 + 2).into()),
-            length: ms(length),
-            at: SimTime::from_millis(at),
-            ..FaultSpec::default()
+            schedule: Schedule::once(SimTime::from_millis(at)),
+            effect: Effect::Brokers((index as i32 + 2).into(), BrokerFault::Pause(ms(length))),
         };
         let start = match setting.start {
             Start::Established => PartitionStart::Established,

@@ -1,7 +1,7 @@
 //! Rows over virtual time: the form that all figures of a replay have.
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::spec::{ClusterSpec, Effect};
 use itertools::Itertools;
 
 use super::model::{Figure, Panel, Row};
@@ -24,12 +24,16 @@ pub(crate) fn panel(
         .faults
         .iter()
         .zip(&run.faults)
-        .filter(|(fault, _)| {
-            fault
-                .share_group
-                .is_none_or(|group| actor == Some(&run.spec.lag.share_groups[group].name))
+        .filter(|(fault, _)| match fault.effect {
+            Effect::ShareWrites(group, ..) => actor == Some(&run.spec.lag.share_groups[group].name),
+            _ => true,
         });
-    let periods = periods.map(|(fault, periods)| (fault.name.as_str(), periods.clone()));
+    let periods = periods.map(|(fault, all)| {
+        (
+            fault.name.as_str(),
+            all.iter().map(|it| it.period).collect_vec(),
+        )
+    });
     let moments = scripted(&run.spec, actor).into_iter().map(|(name, times)| {
         let times = times.into_iter().map(SimTime::as_nanos).sorted();
         (

@@ -9,12 +9,12 @@ use isrlab_sim::event::{
     PartitionIndex, Removal, Unavailability,
 };
 use isrlab_sim::protocol::{IsrProfile, ProduceError};
-use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Stop};
 use isrlab_sim::summary::RunSummary;
 
 use super::kafka_errors::explain_produce_error;
 use crate::human::{count, counted, duration, ms, time};
-use crate::run_log::{Burst, Outage, PartitionHistory, RunLog, StaleLeader};
+use crate::run_log::{Burst, Occurrence, Outage, PartitionHistory, RunLog, StaleLeader};
 
 /// A finished run.
 #[derive(Clone, Copy)]
@@ -33,8 +33,8 @@ pub struct LoggedRun<'a> {
 pub(super) struct Causes<'a> {
     pub run: LoggedRun<'a>,
     pub partitions: Vec<PartitionHistory>,
-    /// By fault: the start and the end of each occurrence, and the broker that it names.
-    occurrences: Vec<Vec<(u64, u64, Option<i32>)>>,
+    /// By fault.
+    occurrences: Vec<Vec<Occurrence>>,
     /// By partition, each with whether the new leader was in the ELR.
     elections: Vec<Vec<(u64, &'a LeaderChange, bool)>>,
     broker_changes: BTreeMap<i32, Vec<(u64, BrokerChangeKind)>>,
@@ -50,13 +50,6 @@ fn up_to<T>(items: &[T], at: u64, time: impl Fn(&T) -> u64) -> &[T] {
     &items[..items.partition_point(|it| time(it) <= at)]
 }
 
-/// Returns whether a broker is on `side` of a network partition, unless that only cuts off other brokers.
-fn cuts_off(broker: i32, side: &[Node], other: &[Node]) -> bool {
-    side.contains(&Node::Broker(broker))
-        && !(side.contains(&Node::Controller)
-            && other.iter().any(|it| matches!(it, Node::Broker(_))))
-}
-
 impl<'a> Causes<'a> {
     pub(crate) fn new(run: LoggedRun<'a>) -> Self {
         let end = run.summary.duration_ns;
@@ -64,19 +57,14 @@ impl<'a> Causes<'a> {
         let mut causes = Causes {
             run,
             partitions: run.log.partitions(run.summary),
-            occurrences: vec![Vec::new(); run.spec.faults.len()],
+            occurrences: run.log.occurrences(run.spec.faults.len(), end),
             elections: vec![Vec::new(); count],
             broker_changes: BTreeMap::new(),
         };
-        let periods = run.log.fault_periods(run.spec.faults.len(), end);
         let mut elrs: Vec<&[i32]> = vec![&[]; count];
         for (at, change) in &run.log.changes {
             let at = at.as_nanos();
             match change {
-                &Change::FaultStarted { fault, broker } => {
-                    let (_, until) = periods[fault][causes.occurrences[fault].len()];
-                    causes.occurrences[fault].push((at, until, broker));
-                }
                 Change::Elr {
                     partition, new_elr, ..
                 } => elrs[*partition] = new_elr,
@@ -126,31 +114,15 @@ impl<'a> Causes<'a> {
     }
 
     /// Names the faults that affect a broker, if `selects` accepts them with a start and an end.
-    fn faults(&self, broker: i32, selects: impl Fn(&FaultSpec, u64, u64) -> bool) -> Vec<String> {
-        let faults =
-            self.run
-                .spec
-                .faults
-                .iter()
-                .zip(&self.occurrences)
-                .filter(|(fault, occurrences)| {
-                    let affects = |named: Option<i32>| match fault.kind {
-                        _ if named == Some(broker) || fault.brokers.contains(&broker) => true,
-                        kind if kind.affects_links() => fault
-                            .client
-                            .as_ref()
-                            .is_none_or(|client| *client == LinkEnd::Broker(broker)),
-                        FaultKind::Partition => {
-                            let FaultSpec { from, to, .. } = fault;
-                            cuts_off(broker, from, to) || cuts_off(broker, to, from)
-                        }
-                        _ => named.is_none() && fault.brokers.is_empty(),
-                    };
-                    occurrences
-                        .iter()
-                        .any(|&(from, until, named)| selects(fault, from, until) && affects(named))
-                });
+    fn faults(&self, broker: i32, selects: impl Fn(&Effect, u64, u64) -> bool) -> Vec<String> {
+        let faults = self.run.spec.faults.iter().zip(&self.occurrences);
         faults
+            .filter(|(fault, occurrences)| {
+                occurrences.iter().any(|it| {
+                    selects(&fault.effect, it.period.0, it.period.1)
+                        && it.scope.affects_broker(broker)
+                })
+            })
             .map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
             .collect()
     }
@@ -158,16 +130,17 @@ impl<'a> Causes<'a> {
     /// Names the faults that have asked the broker's current process to shut down.
     fn shutdowns(&self, at: u64, broker: i32) -> Vec<String> {
         let started = self.latest(at, broker, &[Started]).map_or(0, |it| it.0);
-        self.faults(broker, |fault, from, _| {
-            fault.kind == FaultKind::Shutdown && (started..=at).contains(&from)
+        self.faults(broker, |effect, from, _| {
+            effect.stop() == Some(Stop::Shutdown) && (started..=at).contains(&from)
         })
     }
 
     /// Names the faults that stop or pause a broker at this time.
     fn of_failure(&self, at: u64, broker: i32) -> Vec<String> {
-        let direct = self.faults(broker, |fault, from, until| match fault.kind {
-            kind if kind.restarts_brokers() => (from..=until).contains(&at),
-            kind => from == at && fault.names_a_broker() && !kind.affects_links(),
+        let direct = self.faults(broker, |effect, from, until| match effect {
+            Effect::Restarts(..) => (from..=until).contains(&at),
+            Effect::Brokers(_, BrokerFault::Stop(..) | BrokerFault::Pause(_)) => from == at,
+            _ => false,
         });
         [direct, self.shutdowns(at, broker)].concat()
     }

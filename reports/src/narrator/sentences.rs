@@ -184,7 +184,7 @@ impl<'a> Narrator<'a> {
         let (causes, ns) = (self.causes, at.as_nanos());
         self.partition = None;
         match *change {
-            Change::FaultStarted { fault, broker } => self.fault(at, fault, broker),
+            Change::FaultStarted { fault, broker, .. } => self.fault(at, fault, broker),
             Change::FaultEnded { fault } => {
                 if let Some(fault) = self.run.faults.get(fault)
                     && fault.length.is_some()

@@ -7,7 +7,7 @@ use isrlab_sim::summary::{ReadAt, RunSummary};
 
 use super::incidents::Incident;
 use super::log::RunLog;
-use super::partition::PartitionHistory;
+use super::partition::{Occurrence, PartitionHistory};
 
 /// One finished run, its log, and the views that several readers need.
 pub struct RunDetails {
@@ -22,8 +22,8 @@ pub struct RunDetails {
     /// In the order of [`RunLog::layout`]. They end with the load, as do `faults`.
     pub partitions: Vec<PartitionHistory>,
     pub(crate) incidents: Vec<Incident>,
-    /// By fault: the start and end of each occurrence, in nanoseconds.
-    pub faults: Vec<Vec<(u64, u64)>>,
+    /// The occurrences of each fault.
+    pub faults: Vec<Vec<Occurrence>>,
 }
 
 impl RunDetails {
@@ -33,7 +33,7 @@ impl RunDetails {
         RunDetails {
             incidents: log.incidents(&cell.spec, &summary),
             partitions: log.partitions(totals),
-            faults: log.fault_periods(cell.spec.faults.len(), totals.duration_ns),
+            faults: log.occurrences(cell.spec.faults.len(), totals.duration_ns),
             spec: cell.spec.clone(),
             record,
             summary,

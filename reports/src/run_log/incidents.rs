@@ -14,15 +14,16 @@ use isrlab_sim::event::BrokerChangeKind::{
 };
 use isrlab_sim::event::{
     BrokerChange, BrokerChangeKind, Change, IsrCause, IsrChangeKind, PartitionIndex, Resource,
+    Scope, Unavailability,
 };
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
-use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec, LinkEnd, Node};
+use isrlab_sim::spec::{ClusterSpec, Node};
 use isrlab_sim::summary::{RunSummary, WaitEnd};
 use itertools::{Itertools, izip};
 
 use super::log::{BURST_GAP, RunLog};
-use super::partition::PartitionHistory;
+use super::partition::{Occurrence, PartitionHistory};
 
 /// Episodes that are closer together than this form one incident.
 const INCIDENT_GAP_NS: u64 = 10_000_000_000;
@@ -32,10 +33,45 @@ const EPISODE_GAP_NS: u64 = BURST_GAP.as_nanos();
 const LOOKBACK_NS: u64 = 30_000_000_000;
 /// The maximum number of incidents. The last one includes all later episodes, so totals are right.
 const INCIDENTS_MAX: usize = 20;
-const UNKNOWN: &str = "reason unknown";
-const BUFFER_FULL: &str = "buffer.memory full";
-/// The start of a reason that ends with the name of a fault.
-pub(crate) const DURING_FAULT: &str = "during fault ";
+
+/// Why clients were affected.
+#[derive(Clone, PartialEq, strum::Display)]
+pub(crate) enum Reason {
+    #[strum(to_string = "{0}")]
+    Obstacle(Unavailability),
+    #[strum(to_string = "during fault {0}")]
+    DuringFault(String),
+    #[strum(to_string = "after fault {0}")]
+    AfterFault(String),
+    #[strum(to_string = "while {0}")]
+    Full(String),
+    #[strum(to_string = "only partly while {0}")]
+    BrieflyFull(String),
+    #[strum(to_string = "buffer.memory full")]
+    BufferFull,
+    #[strum(to_string = "follower {0} fell behind")]
+    SlowFollower(i32),
+    #[strum(to_string = "probably the follower throttle of broker {0}")]
+    Throttle(i32),
+    #[strum(to_string = "a record exceeds replica.fetch.max.bytes")]
+    RecordTooLarge,
+    #[strum(to_string = "{0} expired")]
+    Timeout(&'static str),
+    #[strum(to_string = "unclean election")]
+    UncleanElection,
+    #[strum(to_string = "event limit reached")]
+    EventLimit,
+    #[strum(to_string = "producer waited for the old leader")]
+    OldLeader,
+    #[strum(to_string = "another partition of its leader was blocked")]
+    OtherPartition,
+    #[strum(to_string = "batches exceeded max.message.bytes")]
+    BatchTooLarge,
+    #[strum(to_string = "producer waited for a connection")]
+    SlowConnect,
+    #[strum(to_string = "reason unknown")]
+    Unknown,
+}
 
 /// A [`BrokerChange`] with its time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +112,7 @@ pub(crate) struct Impact {
     /// The longest wait of a record; 0 if none was delayed.
     pub wait_ns: u64,
     /// The reasons for the unavailability and the waits, in the order in which they began.
-    pub reasons: Vec<String>,
+    pub reasons: Vec<Reason>,
     /// Failed attempts to send a batch, by Kafka's name for the error.
     pub errors: BTreeMap<&'static str, u64>,
     /// The number of lost acknowledged records, by the name of the cause.
@@ -101,7 +137,7 @@ impl Impact {
         other
             .reasons
             .iter()
-            .for_each(|reason| self.add_reason(reason));
+            .for_each(|reason| self.add_reason(reason.clone()));
         other
             .errors
             .iter()
@@ -114,9 +150,9 @@ impl Impact {
         self.is_open |= other.is_open;
     }
 
-    fn add_reason(&mut self, reason: &str) {
-        if !self.reasons.iter().any(|other| other == reason) {
-            self.reasons.push(reason.to_owned());
+    fn add_reason(&mut self, reason: Reason) {
+        if !self.reasons.contains(&reason) {
+            self.reasons.push(reason);
         }
     }
 
@@ -163,7 +199,7 @@ impl RunLog {
         for (partition, outage) in findings.outages.observed.iter() {
             let reasons = outage
                 .was_blocked
-                .then(|| BUFFER_FULL.to_owned())
+                .then_some(Reason::BufferFull)
                 .into_iter()
                 .collect();
             let wait_ns = outage.wait_max.as_nanos();
@@ -209,7 +245,8 @@ impl RunLog {
 
     /// Combines the log of a finished run with the history checker's findings.
     pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
-        let faults = &self.fault_periods(spec.faults.len(), summary.duration_ns);
+        let occurrences = self.occurrences(spec.faults.len(), summary.duration_ns);
+        let faults = &izip!(spec.faults.iter().map(|it| &it.name), occurrences).collect_vec();
         let partitions = &self.partitions(summary);
         let names = &self.layout.partitions;
         let by_partition = izip!(self.impacts(summary), partitions, names)
@@ -225,16 +262,6 @@ impl RunLog {
                 waits.map(|it| ((&name.topic, it.leaders[0]), it.impact.time.clone()))
             })
             .into_group_map();
-        let mut targets = Vec::from_iter(
-            spec.faults
-                .iter()
-                .map(|it| BTreeSet::from_iter(it.brokers.iter().copied())),
-        );
-        for (_, change) in &self.changes {
-            if let Change::FaultStarted { fault, broker } = *change {
-                targets[fault].extend(broker);
-            }
-        }
         let mut episodes = Vec::new();
         let oversized = oversized_topics(spec, summary);
         let removals = self.removals_by_leaders();
@@ -249,15 +276,7 @@ impl RunLog {
                 impact.is_open = summary.history.open_outages.contains(&index);
             }
             for mut episode in own {
-                let restart = mirror_fault(&episode.impact, index, spec, faults);
-                let faults =
-                    izip!(&spec.faults, faults, &targets).map(|(fault, periods, targets)| {
-                        (
-                            fault,
-                            &periods[..],
-                            can_affect(fault, targets, &name.brokers),
-                        )
-                    });
+                let restart = mirror_fault(&episode.impact, index, faults);
                 let blocked = blocked.get(&(&name.topic, episode.leaders[0]));
                 explain(
                     &mut episode,
@@ -279,7 +298,7 @@ impl RunLog {
                 );
                 let time = episode.impact.time.start..=episode.impact.time.end;
                 if history.unclean_elections.iter().any(|at| time.contains(at)) {
-                    episode.impact.add_reason("unclean election");
+                    episode.impact.add_reason(Reason::UncleanElection);
                 }
                 episodes.push(episode);
             }
@@ -289,7 +308,7 @@ impl RunLog {
             .last_mut()
             .filter(|_| self.changes_cut_at.is_some())
         {
-            last.impact.add_reason("event limit reached");
+            last.impact.add_reason(Reason::EventLimit);
         }
         let (mut incidents, mut until): (Vec<Incident>, u64) = (Vec::new(), 0);
         for episode in episodes {
@@ -332,8 +351,8 @@ fn name_slow_followers(
         if outage
             .is_some_and(|it| it.reason.is_none() && at.saturating_sub(it.from_ns) > threshold_ns)
         {
-            impact.reasons.retain(|it| it != UNKNOWN);
-            impact.add_reason(&format!("follower {broker} fell behind"));
+            impact.reasons.retain(|it| *it != Reason::Unknown);
+            impact.add_reason(Reason::SlowFollower(broker));
         }
     }
 }
@@ -342,20 +361,17 @@ fn name_slow_followers(
 fn mirror_fault(
     impact: &Impact,
     partition: PartitionIndex,
-    spec: &ClusterSpec,
-    periods: &[Vec<(u64, u64)>],
-) -> Option<String> {
-    let starts = izip!(&spec.faults, periods).filter_map(|(fault, periods)| {
-        let copies = &spec.lag.mirrors[fault.mirror?].partitions;
-        let &(from, until) = periods.iter().rfind(|it| it.0 <= impact.time.end)?;
-        let is_near = impact.time.start <= until || impact.duplicated > 0;
-        (is_near
-            && copies
-                .iter()
-                .any(|it| spec.partition_index(it.1) == partition))
-        .then_some((from, &fault.name))
+    faults: &[(&String, Vec<Occurrence>)],
+) -> Option<Reason> {
+    let starts = faults.iter().filter_map(|(name, occurrences)| {
+        let last = occurrences
+            .iter()
+            .rfind(|it| it.period.0 <= impact.time.end)?;
+        let is_near = impact.time.start <= last.period.1 || impact.duplicated > 0;
+        let writes = matches!(&last.scope, Scope::Reader(targets) if targets.contains(&partition));
+        (is_near && writes).then_some((last.period.0, *name))
     });
-    starts.max().map(|(_, name)| format!("after fault {name}"))
+    Some(Reason::AfterFault(starts.max()?.1.clone()))
 }
 
 /// Follows each broker of an incident beyond its end, until the broker is unfenced or fails again.
@@ -383,18 +399,6 @@ fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
         if kind == Unfenced {
             followed.remove(&broker);
         }
-    }
-}
-
-/// Returns whether a fault that named the brokers `targets` can directly affect a partition with these replicas.
-fn can_affect(fault: &FaultSpec, targets: &BTreeSet<i32>, replicas: &[i32]) -> bool {
-    let is_other = |node: &Node| matches!(node, Node::Broker(id) if !replicas.contains(id));
-    match (fault.kind, &fault.client) {
-        (FaultKind::Partition, _) => [&fault.from, &fault.to]
-            .iter()
-            .all(|side| side.is_empty() || !side.iter().all(is_other)),
-        (_, Some(LinkEnd::Broker(id))) if !replicas.contains(id) => false,
-        _ => targets.is_empty() || replicas.iter().any(|id| targets.contains(id)),
     }
 }
 
@@ -440,11 +444,11 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
         let reasons = obstacles
             .iter()
             .filter(|it| (it.until_ns - it.from_ns) * 100 >= explained_ns)
-            .filter_map(|it| Some(it.reason?.to_string()));
+            .filter_map(|it| it.reason);
         impacts.push(Impact {
             time,
             explained_ns,
-            reasons: reasons.unique().collect(),
+            reasons: reasons.unique().map(Reason::Obstacle).collect(),
             ..Impact::default()
         });
     }
@@ -476,15 +480,15 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
 
 /// Adds a reason for a loss, and for a wait that is longer than the brokers' state explains.
 ///
-/// Each fault comes with its periods and the result of [`can_affect`]. `blocked` has the outages of the topic's
+/// `faults` has the name and the occurrences of each fault. `blocked` has the outages of the topic's
 /// partitions with the same leader. `is_oversized` is whether the topic is in [`oversized_topics`].
-fn explain<'a>(
+fn explain(
     episode: &mut Episode,
     partition: PartitionIndex,
     replicas: &[i32],
     is_oversized: bool,
     summary: &RunSummary,
-    faults: impl Iterator<Item = (&'a FaultSpec, &'a [(u64, u64)], bool)>,
+    faults: &[(&String, Vec<Occurrence>)],
     blocked: &[Range<u64>],
 ) {
     let impact = &mut episode.impact;
@@ -497,9 +501,9 @@ fn explain<'a>(
     let ends = summary.wait_ends.range(from..until).map(|it| it.2);
     let ends = BTreeSet::from_iter(ends.take_while(|_| has_long_wait));
     if has_long_wait && episode.leaders.len() > 1 {
-        impact.add_reason("producer waited for the old leader");
+        impact.add_reason(Reason::OldLeader);
     } else if has_only_loss
-        || has_long_wait && impact.reasons.iter().all(|reason| reason == BUFFER_FULL)
+        || has_long_wait && impact.reasons.iter().all(|it| *it == Reason::BufferFull)
     {
         let overlaps =
             |&(from, until): &(u64, u64)| from <= impact.time.end && impact.time.start <= until;
@@ -508,7 +512,7 @@ fn explain<'a>(
             has_long_wait && time.is_some_and(|it| overlaps(&(it.0.as_nanos(), it.1.as_nanos())))
         });
         // All partitions of a producer share its `buffer.memory`.
-        let is_blocked = impact.reasons.iter().any(|it| it == BUFFER_FULL);
+        let is_blocked = impact.reasons.contains(&Reason::BufferFull);
         let full = full
             .map(|it| (can_delay(&it.resource, &episode.leaders), it))
             .filter(|&(is_direct, _)| is_direct || is_blocked)
@@ -516,38 +520,40 @@ fn explain<'a>(
             .max_by_key(|&(is_direct, it)| (is_direct, it.full_ns))
             .map(|(_, it)| {
                 let is_brief = it.full_ns < (impact.time.end - impact.time.start) / 4;
-                let when = if is_brief {
-                    "only partly while"
-                } else {
-                    "while"
+                let state = match &it.resource {
+                    disk @ Resource::Disk(_) => format!("{disk} was saturated"),
+                    other => format!("{other} was full"),
                 };
-                match &it.resource {
-                    disk @ Resource::Disk(_) => format!("{when} {disk} was saturated"),
-                    other => format!("{when} {other} was full"),
+                if is_brief {
+                    Reason::BrieflyFull(state)
+                } else {
+                    Reason::Full(state)
                 }
             });
         // A blocked follower fills its connection with the same bytes again and again.
         let full = (has_long_wait && is_oversized)
-            .then(|| "a record exceeds replica.fetch.max.bytes".to_owned())
+            .then_some(Reason::RecordTooLarge)
             .or(full);
         // A fault elsewhere can fill a resource or a buffer that partitions share.
         let is_shared = full.is_some() || is_blocked;
+        let is_suspect = |it: &Occurrence| {
+            overlaps(&it.period) && (is_shared || it.scope.affects_partition(partition, replicas))
+        };
         let faults = faults
-            .filter(|(_, periods, is_direct)| {
-                (*is_direct || is_shared) && periods.iter().any(overlaps)
-            })
-            .map(|it| format!("{DURING_FAULT}{}", it.0.name))
+            .iter()
+            .filter(|(_, occurrences)| occurrences.iter().any(is_suspect))
+            .map(|it| Reason::DuringFault(it.0.clone()))
             .collect_vec();
         // A broker handles the requests of a connection one by one.
         if has_long_wait && blocked.iter().any(|it| overlaps(&(it.start, it.end))) {
-            impact.add_reason("another partition of its leader was blocked");
+            impact.add_reason(Reason::OtherPartition);
         }
         if has_long_wait
             && impact
                 .errors
                 .contains_key(ProduceError::MessageTooLarge.name())
         {
-            impact.add_reason("batches exceeded max.message.bytes");
+            impact.add_reason(Reason::BatchTooLarge);
         }
         // A full buffer or a brief election is an effect of the fault, so name only the fault.
         if has_only_loss && !faults.is_empty() {
@@ -560,8 +566,8 @@ fn explain<'a>(
     }
     for end in ends {
         match end {
-            WaitEnd::SlowConnect => impact.add_reason("producer waited for a connection"),
-            WaitEnd::Timeout(setting) => impact.add_reason(&format!("{setting} expired")),
+            WaitEnd::SlowConnect => impact.add_reason(Reason::SlowConnect),
+            WaitEnd::Timeout(setting) => impact.add_reason(Reason::Timeout(setting)),
         }
     }
 }
@@ -581,13 +587,13 @@ fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
 
 /// A new leader epoch makes a follower forget its lag, so its throttle applies even in the ISR.
 /// The summary does not have the times of a throttle.
-fn likely_reason(summary: &RunSummary, replicas: &[i32]) -> String {
+fn likely_reason(summary: &RunSummary, replicas: &[i32]) -> Reason {
     let throttles = summary.throttled.iter();
     let throttles =
         throttles.filter(|it| it.side == ThrottleSide::Follower && replicas.contains(&it.broker));
     match throttles.max_by_key(|it| it.limited_ns) {
-        Some(it) => format!("probably the follower throttle of broker {}", it.broker),
-        None => UNKNOWN.to_owned(),
+        Some(it) => Reason::Throttle(it.broker),
+        None => Reason::Unknown,
     }
 }
 

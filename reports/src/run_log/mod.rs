@@ -11,10 +11,10 @@ mod writes;
 
 pub use details::{Details, RunDetails};
 pub use downsampler::Downsampler;
-pub(crate) use incidents::{DURING_FAULT, Episode, Impact, Incident, oversized_topics};
+pub(crate) use incidents::{Episode, Impact, Incident, Reason, oversized_topics};
 pub(crate) use log::Burst;
 pub use log::{EVENTS_MAX, Message, PartitionSample, RunLog, Window};
-pub use partition::{Outage, PartitionHistory, StaleLeader};
+pub use partition::{Occurrence, Outage, PartitionHistory, StaleLeader};
 pub(crate) use series::LagSeries;
 pub use series::{Series, UtilisationSeries};
 pub(crate) use writes::{Append, Write};

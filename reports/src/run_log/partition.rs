@@ -1,6 +1,6 @@
 //! The history of each partition and fault, derived from the changes. Times are nanoseconds.
 
-use isrlab_sim::event::{Change, IsrChangeKind, Unavailability};
+use isrlab_sim::event::{Change, IsrChangeKind, Scope, Unavailability};
 use isrlab_sim::history::Timeline;
 use isrlab_sim::summary::RunSummary;
 
@@ -8,6 +8,15 @@ use super::log::RunLog;
 
 /// A leader that learns of its successor within this time is not reported as stale.
 const STALE_NS: u64 = 100_000_000;
+
+/// One occurrence of a fault.
+#[derive(Clone)]
+pub struct Occurrence {
+    /// Its start and its end, in nanoseconds.
+    pub period: (u64, u64),
+    /// What it affected directly.
+    pub scope: Scope,
+}
 
 /// One partition in one run.
 #[derive(Clone, Debug, Default)]
@@ -215,18 +224,21 @@ impl RunLog {
         all
     }
 
-    /// Returns the start and end of each occurrence, for each of `faults` faults.
-    pub(crate) fn fault_periods(&self, faults: usize, end_ns: u64) -> Vec<Vec<(u64, u64)>> {
-        let mut periods = vec![Vec::new(); faults];
+    /// Returns the occurrences up to `end_ns`, for each of `faults` faults.
+    pub(crate) fn occurrences(&self, faults: usize, end_ns: u64) -> Vec<Vec<Occurrence>> {
+        let mut by_fault = vec![Vec::new(); faults];
         for (at, change) in self.changes.iter().filter(|it| it.0.as_nanos() <= end_ns) {
-            if let Change::FaultStarted { fault, .. } = *change {
-                periods[fault].push((at.as_nanos(), end_ns));
+            if let Change::FaultStarted { fault, scope, .. } = change {
+                by_fault[*fault].push(Occurrence {
+                    period: (at.as_nanos(), end_ns),
+                    scope: scope.clone(),
+                });
             } else if let Change::FaultEnded { fault } = *change
-                && let Some(last) = periods[fault].last_mut()
+                && let Some(last) = by_fault[fault].last_mut()
             {
-                last.1 = at.as_nanos();
+                last.period.1 = at.as_nanos();
             }
         }
-        periods
+        by_fault
     }
 }

@@ -306,7 +306,7 @@ fn describe_expectation(
     }) = wait
     {
         let longest = human::duration(human::ms(impact.wait_ns));
-        let reasons = match impact.reasons.join(", ") {
+        let reasons = match impact.reasons.iter().join(", ") {
             reasons if reasons.is_empty() => reasons,
             reasons => format!(" ({reasons})"),
         };

@@ -438,7 +438,7 @@ pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), Ru
                 .count(),
             unavailable_max_ms: Millis(impact.unavailable_ns),
             produce_wait_max_ms: Millis(impact.wait_ns),
-            reasons: impact.reasons.join(";"),
+            reasons: impact.reasons.iter().join(";"),
             produce_errors: impact.errors.values().sum(),
             produce_error_names: impact.errors.keys().join(";"),
             records_lost: impact.lost.values().sum(),

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::Expectation;
-use isrlab_scenarios::file::Fuzz;
+use isrlab_scenarios::file::{FaultKind, Fuzz};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::membership::CaughtUpRule;
-use isrlab_sim::spec::{Arrivals, BrokerRef, ClusterSpec, FaultKind, Partitioner};
+use isrlab_sim::spec::{Arrivals, ClusterSpec, Partitioner};
 use isrlab_sim::summary::metric::Component;
 
 use crate::Cell;
@@ -159,14 +159,7 @@ fn visit_named(spec: &mut ClusterSpec, mut visit: impl FnMut(usize, &mut usize))
         }
     }
     for fault in &mut spec.faults {
-        visit(fault.partition.0, &mut fault.partition.1);
-        if let Some(BrokerRef::LeaderOf { topic, partition }) = &mut fault.broker {
-            visit(*topic, partition);
-        }
-        for (mut key, replicas) in std::mem::take(&mut fault.reassignment.targets) {
-            visit(key.0, &mut key.1);
-            fault.reassignment.targets.insert(key, replicas);
-        }
+        fault.effect.visit_partitions(&mut visit);
     }
 }
 
@@ -203,6 +196,7 @@ fn lower_rates(spec: &mut ClusterSpec) {
 #[cfg(test)]
 mod tests {
     use isrlab_scenarios::Scenario;
+    use isrlab_sim::spec::{BrokerRef, Target};
 
     use super::*;
 
@@ -227,10 +221,10 @@ fault = [{ name = 'a', kind = 'crash', at = '1s', broker = 'leader of t-7' },
         .unwrap();
         assert_eq!(indexes, [0, 1, 2, 5, 7, 11]);
         assert_eq!(spec.consumers[0].partition, Some(3));
-        let leader = &spec.faults[0].broker;
+        let leader = spec.faults[0].effect.target();
         assert!(matches!(
             leader,
-            Some(BrokerRef::LeaderOf { partition: 4, .. })
+            Some(Target::One(BrokerRef::LeaderOf { partition: 4, .. }))
         ));
         assert_eq!(spec.faults[1].new_replicas((0, 5)), Some(&[2][..]));
         assert_eq!(spec.producers[0].arrivals.rate().round(), 6.0);

@@ -71,7 +71,7 @@ struct Occurrences {
 
 impl Observer for Occurrences {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let &Event::Change(Change::FaultStarted { fault, broker }) = event
+        if let &Event::Change(Change::FaultStarted { fault, broker, .. }) = event
             && self.by_fault[fault].len() <= OCCURRENCES_MAX
         {
             self.by_fault[fault].push((at - SimTime::ZERO, broker));

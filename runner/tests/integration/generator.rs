@@ -147,6 +147,7 @@ impl Observer for Victims {
         if let &Event::Change(Change::FaultStarted {
             fault,
             broker: Some(broker),
+            ..
         }) = event
         {
             self.0.push((fault, broker));

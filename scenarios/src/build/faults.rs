@@ -2,7 +2,11 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::spec::{self, FaultSpec, LinkEnd, ThrottleSide, Trigger};
+use isrlab_sim::spec::{
+    self, BrokerFault, Command, Device, Effect, FaultSpec, Impairment, LinkEnd, LinkSet,
+    ManualElection, MirrorStop, PartitionAction, Restart, Schedule, Stop, Target, ThrottleSide,
+    Trigger, WriteFault,
+};
 use itertools::Itertools;
 
 use super::{
@@ -25,21 +29,25 @@ pub(super) fn build(
             table,
             at,
         };
-        let mut fault = builder.resolve()?;
-        if table.kind == FaultKind::Reassignment {
-            fault.reassignment = reassignment::build(blueprint, table, at, &faults, inputs)?;
-        }
+        let fault = FaultSpec {
+            name: table.name.clone(),
+            schedule: builder.schedule()?,
+            effect: builder.effect(&faults, inputs)?,
+        };
         builder.check_times(&fault)?;
         faults.push(fault);
     }
     // A reassignment anywhere in the file can give the named broker its replica.
     for (fault, at) in blueprint.root.zip("fault", &faults) {
-        let (id, key) = match (fault.kind, fault.broker_id()) {
-            (FaultKind::Election, Some(id)) => (id, "leader"),
-            (FaultKind::FetcherStall, Some(id)) => (id, "broker"),
+        let (id, partition, key) = match fault.effect {
+            Effect::Admin(Command::PreferLeader(partition, id)) => (id, partition, "leader"),
+            Effect::Brokers(
+                Target::One(spec::BrokerRef::Id(id)),
+                BrokerFault::FetcherStall(partition, _),
+            ) => (id, partition, "broker"),
             _ => continue,
         };
-        check_replica(id, &blueprint.replicas(fault.partition, &faults), at, key)?;
+        check_replica(id, &blueprint.replicas(partition, &faults), at, key)?;
     }
     Ok(faults)
 }
@@ -51,9 +59,10 @@ struct FaultBuilder<'a> {
 }
 
 impl FaultBuilder<'_> {
-    /// Resolves names and fills in defaults, key by key. The schema has checked that the table has
+    /// Resolves names and fills in defaults. The schema has checked that the table has
     /// the keys that its kind requires, and none of another kind.
-    fn resolve(&self) -> Result<FaultSpec, Problem> {
+    fn effect(&self, earlier: &[FaultSpec], inputs: &mut InputFiles) -> Result<Effect, Problem> {
+        use FaultKind::*;
         let FaultBuilder {
             blueprint,
             table,
@@ -66,68 +75,132 @@ impl FaultBuilder<'_> {
         ] {
             blueprint.check_brokers(id.as_slice(), at.entry(key))?;
         }
-        if table.kind == FaultKind::SlowDisk {
-            let accepted = "`extra` time for each request, or a `disk.throughput`";
-            at.require_one_of(["extra", "disk.throughput"], accepted)?;
-        }
-        let mirrors = blueprint.file.mirrors.iter().map(|it| &it.name);
-        let groups = blueprint.file.share_groups.iter().map(|it| &it.name);
-        let from = self.nodes("from", &table.from)?;
-        Ok(FaultSpec {
-            name: table.name.clone(),
-            kind: table.kind,
-            at: table.at.time(),
-            spread: or_millis(table.spread, 0),
-            every: table.every.map(Into::into),
-            until: table.until.map(Duration::time),
-            after: self.trigger()?,
-            brokers: self.listed_brokers()?,
-            broker: self.broker()?,
-            client: self.client()?,
-            to: if table.to.is_empty() && !from.is_empty() {
-                self.other_nodes(&from)
-            } else {
-                self.nodes("to", &table.to)?
-            },
-            from,
-            both_ways: table.both_ways.unwrap_or(true),
-            // A reassignment can move the partitions of all topics.
-            partition: if table.kind.accepts("topic") && table.kind != FaultKind::Reassignment {
-                blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?
-            } else {
-                (0, 0)
-            },
-            mirror: self.index("mirror", table.mirror.as_deref(), mirrors)?,
-            share_group: self.index("share-group", table.share_group.as_deref(), groups)?,
-            length: or_millis(table.length, 0),
-            restart_after: table.restart_after.map(Into::into),
-            unflushed: or_millis(table.unflushed, 30_000),
-            extra: or_millis(table.extra, 0),
-            limit: table
-                .disk_throughput
-                .or(table.network_bandwidth)
-                .map(Into::into),
-            one_in: table.one_in.unwrap_or(100),
-            pauses: table.how == Some(FailoverCause::Pause),
+        let target = self.target()?;
+        let named = || self.required("broker", target.clone());
+        let all = || Target::List(blueprint.brokers.iter().map(|it| it.id).collect());
+        let length = || self.required("for", table.length).map(|it| it.0);
+        let extra = || self.required("extra", table.extra).map(|it| it.0);
+        let partition = || blueprint.topic_partition(table.topic.as_deref(), table.partition, at);
+        let restart_after = table.restart_after.map(|it| it.0);
+        let brokers = |fault| Ok(Effect::Brokers(named()?, fault));
+        let stop = |how| brokers(BrokerFault::Stop(how, restart_after));
+        let admin = |command| Ok(Effect::Admin(command));
+        let action = |action| Ok(Effect::Partition(partition()?, action));
+        let connections = |how| {
+            let links = LinkSet::Connections(self.client()?, target.clone());
+            Ok(Effect::Links(links, how, length()?))
+        };
+        let mirror = |how| {
+            let names = blueprint.file.mirrors.iter().map(|it| &it.name);
+            let index = find_or_only("mirror", table.mirror.as_deref(), names, at, "mirror")?;
+            Ok(Effect::Mirror(
+                index,
+                how,
+                restart_after.unwrap_or_default(),
+            ))
+        };
+        let share_writes = |how| {
+            let names = blueprint.file.share_groups.iter().map(|it| &it.name);
+            let name = table.share_group.as_deref();
+            let index = find_or_only("share-group", name, names, at, "share-group")?;
+            Ok(Effect::ShareWrites(index, how, length()?))
+        };
+        let restart = Restart {
             crashes: table.crash.unwrap_or(false),
+            replaces_disk: table.kind == BrokerReplacement,
+            after: restart_after.unwrap_or_default(),
             wait: table.wait.unwrap_or_default(),
-            follower: table.follower.unwrap_or(0),
-            min_insync_replicas: table.min_insync_replicas.unwrap_or(1),
-            rates: self.throttle_rates()?,
-            message: table.message,
-            reassignment: Default::default(),
-        })
+        };
+        match table.kind {
+            Pause => brokers(BrokerFault::Pause(length()?)),
+            Crash => stop(Stop::Crash),
+            PowerLoss => stop(Stop::PowerLoss(or_millis(table.unflushed, 30_000))),
+            DiskLoss => stop(Stop::DiskLoss),
+            Shutdown => stop(Stop::Shutdown),
+            SlowDisk => {
+                let accepted = "`extra` time for each request, or a `disk.throughput`";
+                at.require_one_of(["extra", "disk.throughput"], accepted)?;
+                brokers(match table.disk_throughput {
+                    Some(limit) => BrokerFault::Limit(Device::Disk, limit.into(), length()?),
+                    None => BrokerFault::DiskDelay {
+                        extra: extra()?,
+                        length: length()?,
+                    },
+                })
+            }
+            SlowNetwork => {
+                let limit = self.required("network.bandwidth", table.network_bandwidth)?;
+                brokers(BrokerFault::Limit(Device::Card, limit.into(), length()?))
+            }
+            MetadataDelay => brokers(BrokerFault::MetadataDelay(length()?)),
+            FetcherStall => brokers(BrokerFault::FetcherStall(partition()?, length().ok())),
+            LagTimeout => brokers(BrokerFault::LagTimeout(
+                self.required("follower", table.follower)?,
+            )),
+            DeleteCheckpoints => brokers(BrokerFault::DeleteCheckpoints),
+            MetadataRefresh => brokers(BrokerFault::MetadataRefresh),
+            SessionExpiry => brokers(BrokerFault::SessionExpiry),
+            Heartbeat => brokers(BrokerFault::Heartbeat),
+            ThrottleChange => Ok(Effect::Brokers(
+                target.unwrap_or_else(all),
+                BrokerFault::Throttle(self.throttle_rates()?),
+            )),
+            RollingRestart => Ok(Effect::Restarts(target.unwrap_or_else(all), restart)),
+            BrokerReplacement => Ok(Effect::Restarts(named()?, restart)),
+            Partition => Ok(Effect::Links(self.sides()?, Impairment::Stall, length()?)),
+            LinkStall => connections(Impairment::Stall),
+            LinkDelay => connections(Impairment::Delay(extra()?)),
+            LinkLoss => connections(Impairment::Loss(table.one_in.unwrap_or(100))),
+            Hold => Ok(Effect::Hold(
+                self.broker()?,
+                self.required("message", table.message)?,
+                length()?,
+            )),
+            ControllerFailover => Ok(Effect::Controller(
+                table.how.unwrap_or(FailoverCause::Crash),
+                length()?,
+            )),
+            Election => admin(Command::PreferLeader(
+                partition()?,
+                self.required("leader", table.leader)?,
+            )),
+            PreferredElection => admin(Command::Elect(partition()?, ManualElection::Preferred)),
+            UncleanElection => admin(Command::Elect(partition()?, ManualElection::Unclean)),
+            Reassignment => admin(Command::Reassign(reassignment::build(
+                blueprint, table, at, earlier, inputs,
+            )?)),
+            CancelReassignment => admin(Command::CancelReassignment(partition()?)),
+            MinIsrChange => admin(Command::SetMinIsr(
+                partition()?.0,
+                self.required("min.insync.replicas", table.min_insync_replicas)?,
+            )),
+            DeleteRecords => action(PartitionAction::DeleteRecords),
+            OffloadRecords => action(PartitionAction::OffloadRecords),
+            EmptyIsrChange => action(PartitionAction::EmptyIsrChange),
+            MirrorRestart => mirror(MirrorStop::Graceful),
+            MirrorCrash => mirror(MirrorStop::Crash),
+            ShareWriteFails => share_writes(WriteFault::Fails),
+            ShareWriteResponseLost => share_writes(WriteFault::ResponseLost),
+            ShareWriteLate => share_writes(WriteFault::Late(extra()?)),
+        }
     }
 
-    /// Returns the index of the table that `key` names, or of the only one. `None` if the kind has no such key.
-    fn index<'a>(
-        &self,
-        key: &str,
-        name: Option<&str>,
-        names: impl ExactSizeIterator<Item = &'a String>,
-    ) -> Result<Option<usize>, Problem> {
-        let find = || find_or_only(key, name, names, self.at, key);
-        self.table.kind.accepts(key).then(find).transpose()
+    fn required<T>(&self, key: &str, value: Option<T>) -> Result<T, Problem> {
+        value.map_or_else(|| self.at.refuse(key, "is missing or empty", "a value"), Ok)
+    }
+
+    /// Returns the links that a network partition cuts.
+    fn sides(&self) -> Result<LinkSet, Problem> {
+        let from = self.nodes("from", &self.table.from)?;
+        self.required("from", from.first())?;
+        Ok(LinkSet::Between {
+            to: match &self.table.to[..] {
+                [] => self.other_nodes(&from),
+                nodes => self.nodes("to", nodes)?,
+            },
+            from,
+            both_ways: self.table.both_ways.unwrap_or(true),
+        })
     }
 
     fn throttle_rates(&self) -> Result<Vec<(ThrottleSide, Option<u64>)>, Problem> {
@@ -135,7 +208,7 @@ impl FaultBuilder<'_> {
             self.table.leader_throttled_rate,
             self.table.follower_throttled_rate,
         ];
-        if self.table.kind == FaultKind::ThrottleChange && given == [None, None] {
+        if given == [None, None] {
             let accepted = "this key, `leader.replication.throttled.rate`, or both";
             return self.at.refuse(
                 "follower.replication.throttled.rate",
@@ -149,7 +222,7 @@ impl FaultBuilder<'_> {
             .collect())
     }
 
-    fn trigger(&self) -> Result<Option<Trigger>, Problem> {
+    fn schedule(&self) -> Result<Schedule, Problem> {
         let Fault { after, delay, .. } = *self.table;
         if after.is_none() && delay.is_some() {
             return self.at.refuse(
@@ -158,14 +231,18 @@ impl FaultBuilder<'_> {
                 "`delay` together with `after`",
             );
         }
-        Ok(after.map(|event| Trigger {
-            event,
-            delay: or_millis(delay, 0),
-        }))
+        let delay = or_millis(delay, 0);
+        Ok(Schedule {
+            at: self.table.at.time(),
+            spread: or_millis(self.table.spread, 0),
+            every: self.table.every.map(Into::into),
+            until: self.table.until.map(Duration::time),
+            after: after.map(|event| Trigger { event, delay }),
+        })
     }
 
-    /// Returns the ids that `brokers` or `rack` stands for; none if the fault has neither key.
-    fn listed_brokers(&self) -> Result<Vec<i32>, Problem> {
+    /// Resolves `broker`, `brokers` or `rack`; `None` if the fault has none of these keys.
+    fn target(&self) -> Result<Option<Target>, Problem> {
         let FaultBuilder {
             blueprint,
             table,
@@ -183,7 +260,11 @@ impl FaultBuilder<'_> {
         }
         at.forbid_both(["brokers", "rack"])?;
         if let Some(rack) = &table.rack {
-            return blueprint.brokers_in(rack, at.entry("rack"));
+            let ids = blueprint.brokers_in(rack, at.entry("rack"))?;
+            return Ok(Some(Target::List(ids)));
+        }
+        if table.brokers.is_empty() {
+            return Ok(self.broker()?.map(Target::One));
         }
         let all = || blueprint.brokers.iter().map(|broker| broker.id);
         let mut ids = Vec::new();
@@ -193,17 +274,14 @@ impl FaultBuilder<'_> {
                 ListedBroker::All => ids.extend(all()),
             }
         }
-        if table.kind == FaultKind::RollingRestart && ids.is_empty() && table.broker.is_none() {
-            ids.extend(all());
-        }
         blueprint.check_assignment(&ids, at.entry("brokers"))?;
-        Ok(ids)
+        Ok(Some(Target::List(ids)))
     }
 
     fn broker(&self) -> Result<Option<spec::BrokerRef>, Problem> {
         let at = self.at.entry("broker");
         match self.table.broker {
-            None => Ok(self.table.leader.map(Into::into)),
+            None => Ok(None),
             Some(BrokerRef::LeaderOf { .. }) if self.table.kind.affects_links() => {
                 self.at
                     .refuse("broker", "names a leader", "the id of a broker")
@@ -332,10 +410,10 @@ impl FaultBuilder<'_> {
                 accepted,
             );
         }
-        if fault.every.is_some() && !fault.can_repeat() {
+        if fault.schedule.every.is_some() && !fault.can_repeat() {
             return self.at.refuse(
                 "every",
-                if fault.is_operation() {
+                if fault.effect.is_operation() {
                     "is given for an operation"
                 } else {
                     "is given for a fault that waits for an event or a message"
@@ -343,9 +421,13 @@ impl FaultBuilder<'_> {
                 "one [[fault]] for each occurrence",
             );
         }
-        let length = fault.active_time();
-        let spread = fault.spread;
-        if let Some(every) = fault.every.filter(|every| *every <= length + spread) {
+        let length = fault.effect.active_time();
+        let spread = fault.schedule.spread;
+        if let Some(every) = fault
+            .schedule
+            .every
+            .filter(|every| *every <= length + spread)
+        {
             let later = if spread.is_zero() {
                 String::new()
             } else {

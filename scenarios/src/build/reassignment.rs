@@ -95,8 +95,12 @@ fn add_and_remove(
             .map(|index| index..index + 1)?,
         None => 0..blueprint.topics.len(),
     };
-    let mut earlier = Vec::from_iter(earlier.iter().filter(|fault| fault.at <= table.at.time()));
-    earlier.sort_by_key(|fault| fault.at);
+    let mut earlier = Vec::from_iter(
+        earlier
+            .iter()
+            .filter(|fault| fault.schedule.at <= table.at.time()),
+    );
+    earlier.sort_by_key(|fault| fault.schedule.at);
     let mut targets = Targets::new();
     let mut skipped = 0;
     for index in topics {

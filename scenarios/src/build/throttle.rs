@@ -1,7 +1,7 @@
 //! Replication throttles (KIP-73): the replicas that they apply to.
 
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::spec::{ClusterSpec, ThrottleSide, ThrottledReplica};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, ThrottleSide, ThrottledReplica};
 
 use super::Blueprint;
 use crate::diagnostic::Problem;
@@ -81,7 +81,10 @@ fn replica_list(topic: &Topic, side: ThrottleSide) -> Option<&str> {
 
 /// Whether any broker has a rate for this side at some time of the run.
 fn has_rate(spec: &ClusterSpec, side: ThrottleSide) -> bool {
-    let mut changes = spec.faults.iter().flat_map(|fault| &fault.rates);
+    let mut changes = spec.faults.iter().flat_map(|fault| match &fault.effect {
+        Effect::Brokers(_, BrokerFault::Throttle(rates)) => &rates[..],
+        _ => &[],
+    });
     spec.replication.throttled_rate(side).is_some()
         || changes.any(|&(changed, rate)| changed == side && rate.is_some())
 }

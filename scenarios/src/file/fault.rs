@@ -1,14 +1,13 @@
 //! The `[[fault]]` tables.
 
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::named_enum;
 use isrlab_sim::spec::REPLICAS_MAX;
-pub use isrlab_sim::spec::{FaultKind, FaultTrigger, MessageKind};
+pub use isrlab_sim::spec::{FailoverCause, FaultTrigger, MessageKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Bandwidth, BrokerRef, Duration, ListedBroker, NAME_PATTERN, Node, NonZeroDuration,
+    Bandwidth, BrokerRef, Duration, FaultKind, ListedBroker, NAME_PATTERN, Node, NonZeroDuration,
     ThrottleRate, Wait,
 };
 
@@ -170,15 +169,5 @@ impl Fault {
         if let Some(end) = end {
             self.set_length(end - self.at.0);
         }
-    }
-}
-
-named_enum! {
-    /// The reason for a controller failover.
-    pub enum FailoverCause: "cause" {
-        /// The controller dies.
-        Crash = "crash",
-        /// The controller stops for a while, and then continues.
-        Pause = "pause",
     }
 }

@@ -5,8 +5,8 @@ use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, FaultKind, LinkEnd, LinkSpec, PartitionStart, Partitioner,
-    ProducerSpec,
+    Arrivals, BrokerSpec, ClusterSpec, Effect, Impairment, LinkEnd, LinkSet, LinkSpec,
+    PartitionStart, Partitioner, ProducerSpec,
 };
 
 fn spec_under(text: &str, profile: &str) -> ClusterSpec {
@@ -196,15 +196,14 @@ fn clones_have_names_partitions_and_links_of_their_own() {
     );
 
     let (length, extra) = (SimDuration::from_secs(1), SimDuration::from_millis(1));
-    let faults = spec.faults.iter();
+    let links = |client, how| Effect::Links(LinkSet::Connections(client, None), how, length);
     assert_eq!(
-        Vec::from_iter(faults.map(|it| (it.kind, it.client.clone(), it.broker, it.length))),
+        Vec::from_iter(spec.faults.iter().map(|it| it.effect.clone())),
         [
-            (FaultKind::LinkStall, Some(clone("p-2")), None, length),
-            (FaultKind::LinkDelay, None, None, length)
+            links(Some(clone("p-2")), Impairment::Stall),
+            links(None, Impairment::Delay(extra))
         ]
     );
-    assert_eq!(spec.faults[1].extra, extra);
 }
 
 #[test]

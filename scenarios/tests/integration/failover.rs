@@ -4,7 +4,10 @@ use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::controller::ControllerRules;
-use isrlab_sim::spec::{BrokerRef, FaultKind, FaultSpec, LinkSpec, Node};
+use isrlab_sim::spec::{
+    BrokerFault, BrokerRef, Effect, FailoverCause, FaultSpec, Impairment, LinkSet, LinkSpec, Node,
+    Stop, Target,
+};
 use isrlab_sim::{RunOptions, Simulation};
 
 const KILLED: &str = r#"title = "T"
@@ -221,10 +224,8 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
     };
     let (length, unflushed) = (SimDuration::from_secs(5), SimDuration::from_secs(30));
     let it = fault("kind = \"power-loss\"\nbroker = \"leader of orders-0\"").unwrap();
-    assert_eq!(
-        (it.kind, it.broker, it.restart_after, it.unflushed),
-        (FaultKind::PowerLoss, Some(leader), None, unflushed)
-    );
+    let stop = BrokerFault::Stop(Stop::PowerLoss(unflushed), None);
+    assert_eq!(it.effect, Effect::Brokers(Target::One(leader), stop));
     let it = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
     let others = vec![
         Node::Broker(1),
@@ -232,21 +233,14 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         Node::Client("app".into()),
         Node::Controller,
     ];
-    assert_eq!(
-        (it.kind, it.from, it.to, it.both_ways, it.length),
-        (
-            FaultKind::Partition,
-            vec![Node::Broker(3)],
-            others,
-            true,
-            length
-        )
-    );
+    let links = LinkSet::Between {
+        from: vec![Node::Broker(3)],
+        to: others,
+        both_ways: true,
+    };
+    assert_eq!(it.effect, Effect::Links(links, Impairment::Stall, length));
     let it = fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\"").unwrap();
-    assert_eq!(
-        (it.kind, it.pauses, it.length),
-        (FaultKind::ControllerFailover, true, length)
-    );
+    assert_eq!(it.effect, Effect::Controller(FailoverCause::Pause, length));
     for (text, wanted) in [
         (
             "kind = \"crash\"\nbroker = \"leader of order-0\"",

@@ -28,7 +28,7 @@ pub(crate) struct Run {
 impl Observer for Run {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            &Event::Change(Change::FaultStarted { fault, broker }) => {
+            &Event::Change(Change::FaultStarted { fault, broker, .. }) => {
                 assert_eq!(
                     self.starts[fault].replace(at),
                     None,

@@ -3,7 +3,7 @@
 use isrlab_scenarios::{Axis, Scenario, Selection, library};
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::spec::{Arrivals, ClusterSpec, FaultKind};
+use isrlab_sim::spec::{Arrivals, ClusterSpec, Effect, Impairment};
 
 fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> {
     scenario
@@ -85,10 +85,9 @@ fn values_of_every_section_can_be_set() {
         (interval, until.is_some()),
         (SimDuration::from_millis(20), true)
     );
-    assert_eq!(
-        (spec.faults[0].kind, spec.faults[0].length),
-        (FaultKind::LinkStall, SimDuration::from_secs(2))
-    );
+    let effect = &spec.faults[0].effect;
+    assert!(matches!(effect, Effect::Links(_, Impairment::Stall, _)));
+    assert_eq!(effect.length(), SimDuration::from_secs(2));
 }
 
 #[test]

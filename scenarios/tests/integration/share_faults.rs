@@ -3,7 +3,7 @@
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::NoObserver;
-use isrlab_sim::spec::{ClusterSpec, FaultKind, FaultSpec};
+use isrlab_sim::spec::{ClusterSpec, Effect, FaultSpec, Schedule, WriteFault};
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
@@ -38,16 +38,12 @@ proptest! {
         group.alterations = alterations.map(|(at, to)| (SimTime::from_millis(at), existing(at, to))).collect();
         spec.faults = faults.iter().enumerate().map(|(number, &(at, length, kind))| FaultSpec {
             name: format!("fault-{number}"),
-            kind: match kind {
-                0 => FaultKind::ShareWriteFails,
-                1 => FaultKind::ShareWriteResponseLost,
-                _ => FaultKind::ShareWriteLate,
-            },
-            share_group: Some(0),
-            extra: SimDuration::from_millis(if kind < 2 { 0 } else { 700 }),
-            length: SimDuration::from_millis(length),
-            at: SimTime::from_millis(at),
-            ..FaultSpec::default()
+            schedule: Schedule::once(SimTime::from_millis(at)),
+            effect: Effect::ShareWrites(0, match kind {
+                0 => WriteFault::Fails,
+                1 => WriteFault::ResponseLost,
+                _ => WriteFault::Late(SimDuration::from_millis(700)),
+            }, SimDuration::from_millis(length)),
         }).collect();
         spec.duration = SimDuration::from_secs(120);
         spec.lag.last_sample = spec.end_of_load();

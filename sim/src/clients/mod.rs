@@ -16,7 +16,7 @@ use crate::engine::{Scheduler, SimDuration, Streams};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::records::Records;
-use crate::spec::{ClusterSpec, FaultSpec};
+use crate::spec::{ClusterSpec, WriteFault};
 use crate::summary::LagSummary;
 
 /// `retry.backoff.ms`: the time before a client retries.
@@ -68,11 +68,9 @@ impl LagActors {
     }
 
     /// A fault of a share group's writes to its share coordinator begins or ends.
-    pub(crate) fn set_write_fault(&mut self, fault: &FaultSpec, is_active: bool) {
-        if let Some(group) = fault.share_group {
-            for partition in &mut self.share_groups[group].partitions {
-                partition.faults.set((fault.kind, fault.extra), is_active);
-            }
+    pub(crate) fn set_write_fault(&mut self, group: usize, fault: WriteFault, is_active: bool) {
+        for partition in &mut self.share_groups[group].partitions {
+            partition.faults.set(fault, is_active);
         }
     }
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Allowance, PartitionIndex};
+use super::{Allowance, PartitionIndex, Scope};
 use crate::engine::SimTime;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
@@ -111,6 +111,9 @@ pub enum Change {
         fault: usize,
         /// The `broker.id`. A role is resolved to the broker that has it.
         broker: Option<i32>,
+        /// Everything that this occurrence affects directly.
+        #[serde(skip)]
+        scope: Scope,
     },
     /// A fault ends.
     FaultEnded {

@@ -7,6 +7,7 @@ mod log;
 pub(crate) mod reader;
 mod record;
 mod resource;
+mod scope;
 mod state;
 
 pub use cause::{Allowance, Cause};
@@ -20,6 +21,7 @@ pub use log::Span;
 pub use record::{Batch, Evidence, RecordEvent, Removal, Replica, Status, Stream};
 pub(crate) use resource::Meter;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
+pub use scope::Scope;
 pub use state::{AbstractState, Condition};
 
 use serde::Serialize;

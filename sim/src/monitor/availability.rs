@@ -11,7 +11,7 @@ use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 use crate::protocol::profile::Defect;
-use crate::spec::FaultKind;
+use crate::spec::Impairment;
 
 /// A state that keeps a partition from committing records.
 #[derive(Clone, Copy, Debug)]
@@ -81,8 +81,8 @@ impl Monitor {
     }
 
     /// A fault of the network begins or ends.
-    pub(crate) fn on_network_fault(&mut self, kind: FaultKind) {
-        if matches!(kind, FaultKind::Partition | FaultKind::LinkStall) {
+    pub(crate) fn on_network_fault(&mut self, how: Impairment) {
+        if how == Impairment::Stall {
             self.changed_partitions
                 .extend((0..self.partitions.len() as u32).map(PartitionIndex));
         }

@@ -57,7 +57,7 @@ impl ClusterSpec {
         machines.any(|it| it.inbound.or(it.outbound).or(it.disk).is_some())
             || clients.any(|host| host.bandwidth.is_some())
             || self.links.racks.iter().any(|link| link.capacity.is_some())
-            || self.faults.iter().any(|fault| fault.limit.is_some())
+            || self.faults.iter().any(|it| it.effect.device().is_some())
     }
 
     /// Whether it has shared limits, or replicas that a throttle applies to.

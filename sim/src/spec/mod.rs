@@ -103,8 +103,9 @@ impl ClusterSpec {
             .map(|producer| producer.settings.request_timeout)
             .filter(is_finite);
         // A delay that began during a fault outlasts it.
-        let delays = self.faults.iter().filter_map(|fault| match fault.kind {
-            FaultKind::SlowDisk | FaultKind::LinkDelay => Some(fault.extra),
+        let delays = self.faults.iter().filter_map(|fault| match fault.effect {
+            Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
+            | Effect::Links(_, Impairment::Delay(extra), _) => Some(extra),
             _ => None,
         });
         let timeouts = [
@@ -156,7 +157,7 @@ impl ClusterSpec {
             has_reassignment: self
                 .faults
                 .iter()
-                .any(|it| it.kind == FaultKind::Reassignment),
+                .any(|it| it.effect.reassignment().is_some()),
             has_mirror: !self.lag.mirrors.is_empty(),
             has_share_group: !self.lag.share_groups.is_empty(),
             has_timestamps: self.topics.iter().any(|it| it.timestamps.is_some()),
@@ -700,6 +701,17 @@ pub enum LinkEnd {
     Broker(i32),
     /// The producer or consumer of this name.
     Client(String),
+}
+
+impl LinkEnd {
+    /// Whether it stands for this node.
+    pub fn is(&self, node: &Node) -> bool {
+        match (self, node) {
+            (LinkEnd::Broker(one), Node::Broker(other)) => one == other,
+            (LinkEnd::Client(one), Node::Client(other)) => one == other,
+            _ => false,
+        }
+    }
 }
 
 /// The latency and bandwidth of a link. Each connection delivers its messages in order.

@@ -4,7 +4,8 @@
 //! depend on the Kafka version or on several sections together, and faults that a program has built.
 
 use super::{
-    BrokerRef, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec, PartitionRef, REPLICAS_MAX,
+    BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkEnd, LinkSpec,
+    REPLICAS_MAX, Target,
 };
 use crate::protocol::profile::FetchSizeRule;
 
@@ -21,15 +22,19 @@ pub struct SpecError {
 }
 
 impl ClusterSpec {
-    /// Checks that each fault is complete and has its targets, and that fetches take time.
+    /// Checks that each fault is in range and has its targets, and that fetches take time.
     ///
     /// # Errors
     /// If the simulator cannot run this specification.
     pub fn check(&self) -> Result<(), SpecError> {
         for fault in &self.faults {
-            let mut moved = fault.reassignment.targets.keys();
-            let (message, accepted) = if let Some(field) = missing_field(fault) {
-                (format!("lacks `{field}`"), "a value other than none or 0")
+            let mut moved = fault
+                .effect
+                .reassignment()
+                .into_iter()
+                .flat_map(|it| it.targets.keys());
+            let (message, accepted) = if let Some(key) = zero_key(&fault.effect) {
+                (format!("has 0 for `{key}`"), "1 or more")
             } else if !self.has_targets_of(fault) {
                 (
                     "has a target that does not exist".to_owned(),
@@ -56,30 +61,28 @@ impl ClusterSpec {
 
     fn has_targets_of(&self, fault: &FaultSpec) -> bool {
         let has_broker = |id: &i32| self.brokers.iter().any(|it| it.id == *id);
-        let has_partition = |&(topic, number): &PartitionRef| {
-            self.topics
+        let mut has_partitions = true;
+        fault.effect.clone().visit_partitions(|topic, number| {
+            has_partitions &= self
+                .topics
                 .get(topic)
-                .is_some_and(|it| number < it.partitions.len())
+                .is_some_and(|it| *number < it.partitions.len());
+        });
+        let takes_roles = !matches!(fault.effect, Effect::Links(..));
+        let has_named = fault.effect.target().is_none_or(|target| match target {
+            Target::One(BrokerRef::LeaderOf { .. }) => takes_roles,
+            Target::One(BrokerRef::Subject) => takes_roles && fault.schedule.after.is_some(),
+            _ => !target.ids().is_empty() && target.ids().iter().all(has_broker),
+        });
+        let has_others = match &fault.effect {
+            Effect::Brokers(_, BrokerFault::LagTimeout(follower)) => has_broker(follower),
+            Effect::Admin(Command::Reassign(it)) => it.targets.values().flatten().all(has_broker),
+            Effect::Admin(Command::SetMinIsr(topic, _)) => *topic < self.topics.len(),
+            Effect::Mirror(mirror, ..) => *mirror < self.lag.mirrors.len(),
+            Effect::ShareWrites(group, ..) => *group < self.lag.share_groups.len(),
+            _ => true,
         };
-        let targets = &fault.reassignment.targets;
-        let has_named = match fault.broker {
-            Some(BrokerRef::Id(id)) => has_broker(&id),
-            Some(BrokerRef::LeaderOf { topic, partition }) => has_partition(&(topic, partition)),
-            Some(BrokerRef::Subject) => fault.after.is_some(),
-            None => true,
-        };
-        has_named
-            && (!fault.kind.requires("follower") || has_broker(&fault.follower))
-            && targets
-                .values()
-                .flatten()
-                .chain(&fault.brokers)
-                .all(has_broker)
-            && targets.keys().chain([&fault.partition]).all(has_partition)
-            && fault.mirror.is_none_or(|it| it < self.lag.mirrors.len())
-            && fault
-                .share_group
-                .is_none_or(|it| it < self.lag.share_groups.len())
+        has_partitions && has_named && has_others
     }
 
     /// If neither the link nor the broker takes any time, empty fetches must wait. Otherwise
@@ -143,25 +146,12 @@ impl ClusterSpec {
     }
 }
 
-/// Returns a field that the fault's kind needs, and that is empty or zero.
-fn missing_field(fault: &FaultSpec) -> Option<&'static str> {
-    use FaultKind::*;
-    let (kind, moves) = (fault.kind, &fault.reassignment);
-    let needs_broker = kind.requires("broker") || matches!(kind, Election | RollingRestart);
-    Some(match kind {
-        _ if needs_broker && !fault.names_a_broker() => "broker",
-        _ if kind.requires("for") && fault.length.is_zero() => "length",
-        _ if kind.accepts("extra") && fault.extra.is_zero() && fault.limit.is_none() => "extra",
-        _ if kind.needs_mirror() && fault.mirror.is_none() => "mirror",
-        _ if kind.needs_share_group() && fault.share_group.is_none() => "share_group",
-        SlowNetwork if fault.limit.is_none() => "limit",
-        Partition if fault.from.is_empty() => "from",
-        LinkLoss if fault.one_in == 0 => "one_in",
-        MinIsrChange if fault.min_insync_replicas == 0 => "min_insync_replicas",
-        ThrottleChange if fault.rates.is_empty() => "rates",
-        Hold if fault.message.is_none() => "message",
-        Reassignment if moves.targets.is_empty() && moves.concurrency.is_none() => "targets",
-        Reassignment if !moves.targets.is_empty() && moves.concurrency == Some(0) => "concurrency",
-        _ => return None,
-    })
+/// Returns the key of a count that is 0, and must not be.
+fn zero_key(effect: &Effect) -> Option<&'static str> {
+    match effect {
+        Effect::Links(_, Impairment::Loss(0), _) => Some("one.in"),
+        Effect::Admin(Command::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
+        Effect::Admin(Command::Reassign(it)) if it.concurrency == Some(0) => Some("concurrency"),
+        _ => None,
+    }
 }

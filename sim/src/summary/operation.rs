@@ -2,7 +2,7 @@
 
 use crate::engine::{SimDuration, SimTime};
 
-/// How far an [operation](crate::spec::FaultSpec::is_operation) got.
+/// How far an [operation](crate::spec::Effect::is_operation) got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperationSummary {
     /// The name of its fault.

@@ -6,16 +6,18 @@ use super::{Cluster, view};
 use crate::clients::MirrorTask;
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::event::{
-    self, BrokerChangeKind, Change, Event, Evidence, IsrAuthor, Observer, RecordEvent, Removal,
+    self, BrokerChangeKind, Change, Event, Evidence, Observer, RecordEvent, Removal, Scope,
 };
 use crate::hardware::network::{Envelope, Peer};
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::Offset;
-use crate::protocol::controller::kraft::ManualElection;
-use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
+use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Host, NodeEvent};
-use crate::spec::{BrokerRef, FaultKind, FaultSpec, FaultTrigger};
+use crate::spec::{
+    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, LinkEnd,
+    LinkSet, Node, PartitionAction, Stop, Target,
+};
 
 /// A fault and its occurrences.
 #[derive(Clone, Debug)]
@@ -28,8 +30,8 @@ pub(super) struct Fault {
     delays: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
-    /// Each affected broker and the end of each active occurrence, oldest first.
-    active: VecDeque<(BrokerId, SimTime)>,
+    /// The named brokers and the end of each active occurrence, oldest first.
+    active: VecDeque<(Vec<BrokerId>, SimTime)>,
     /// For a power loss: the flushed end offset of each log, by broker.
     flushed: Vec<Vec<Offset>>,
     /// For a power loss with a trigger: the later end offsets of the logs, oldest first. Its time
@@ -45,22 +47,22 @@ impl Fault {
             spec: spec.clone(),
             next: None,
             delay: SimDuration::ZERO,
-            delays: (!spec.spread.is_zero()).then(|| streams.stream(&spec.name, "delay")),
+            delays: (!spec.schedule.spread.is_zero()).then(|| streams.stream(&spec.name, "delay")),
             applied: 0,
             active: VecDeque::new(),
             flushed: Vec::new(),
             unflushed: VecDeque::new(),
             subject: None,
         };
-        fault.plan(Some(spec.at));
+        fault.plan(Some(spec.schedule.at));
         fault
     }
 
     /// Sets the next occurrence to `at` if that is before `until`, and draws its delay.
     fn plan(&mut self, at: Option<SimTime>) {
-        self.next = at.filter(|&at| self.spec.until.is_none_or(|until| at < until));
+        self.next = at.filter(|&at| self.spec.schedule.until.is_none_or(|until| at < until));
         if let Some(stream) = &mut self.delays {
-            self.delay = stream.duration_up_to(self.spec.spread);
+            self.delay = stream.duration_up_to(self.spec.schedule.spread);
         }
     }
 
@@ -69,22 +71,22 @@ impl Fault {
         let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
             return;
         };
-        if self.spec.kind == FaultKind::PowerLoss {
-            let flush = if self.spec.after.is_some() {
+        if let Some(unflushed) = self.spec.effect.unflushed() {
+            let flush = if self.spec.schedule.after.is_some() {
                 SimTime::ZERO
             } else {
-                at - self.spec.unflushed
+                at - unflushed
             };
             scheduler.schedule(flush.max(scheduler.now()), Scheduled::Flush(index));
         }
-        if self.spec.after.is_none() {
+        if self.spec.schedule.after.is_none() {
             scheduler.schedule(at, self.first_event(index));
         }
     }
 
     fn first_event(&self, index: u32) -> Scheduled {
-        match self.spec.kind {
-            FaultKind::Hold => Scheduled::AwaitMessage(index),
+        match self.spec.effect {
+            Effect::Hold(..) => Scheduled::AwaitMessage(index),
             _ => Scheduled::FaultStarts(index),
         }
     }
@@ -97,12 +99,14 @@ impl Fault {
         subject: BrokerId,
         scheduler: &mut Scheduler<Scheduled>,
     ) {
-        let (Some(trigger), Some(from), now) = (self.spec.after, self.next, scheduler.now()) else {
+        let (Some(trigger), Some(from), now) =
+            (self.spec.schedule.after, self.next, scheduler.now())
+        else {
             return;
         };
         let is_waiting = self.subject.is_none()
             && from <= now
-            && self.spec.until.is_none_or(|until| now < until);
+            && self.spec.schedule.until.is_none_or(|until| now < until);
         if is_waiting && event == trigger.event {
             self.subject = Some(subject);
             scheduler.schedule(now + trigger.delay + self.delay, self.first_event(index));
@@ -114,12 +118,12 @@ impl Fault {
         if let Some(flushed) = self.flushed.get_mut(host.broker.index()) {
             flushed[host.replica] = flushed[host.replica].min(end);
         }
-        if self.spec.kind == FaultKind::PowerLoss
-            && self.spec.after.is_some()
+        if let Some(unflushed) = self.spec.effect.unflushed()
+            && self.spec.schedule.after.is_some()
             && self.next.is_some()
         {
             self.unflushed.push_back((now, host, end));
-            self.flush_before(now - self.spec.unflushed);
+            self.flush_before(now - unflushed);
         }
     }
 
@@ -227,9 +231,9 @@ impl Cluster {
         }
     }
 
-    /// Returns the broker that a fault names now.
-    fn resolve(&self, fault: &Fault) -> Option<BrokerId> {
-        match fault.spec.broker? {
+    /// Returns the broker that has an id or a role now.
+    fn resolve(&self, fault: &Fault, broker: BrokerRef) -> Option<BrokerId> {
+        match broker {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
             BrokerRef::LeaderOf { topic, partition } => {
                 let partition = self.spec.partition_index((topic, partition));
@@ -241,58 +245,101 @@ impl Cluster {
 
     /// Lets a hold wait for its message.
     pub(super) fn await_message(&mut self, index: u32) {
-        let broker = self.resolve(&self.faults[index as usize]);
-        let fault = &mut self.faults[index as usize];
-        if let Some(message) = fault.spec.message {
-            fault.subject = broker.or(fault.subject);
-            self.environment
-                .network
-                .await_message(index, message, broker, fault.spec.until);
+        let fault = &self.faults[index as usize];
+        if let Effect::Hold(broker, message, _) = fault.spec.effect {
+            let broker = broker.and_then(|it| self.resolve(fault, it));
+            let network = &mut self.environment.network;
+            network.await_message(index, message, broker, fault.spec.schedule.until);
+            self.faults[index as usize].subject = broker.or(fault.subject);
+        }
+    }
+
+    /// Returns the brokers that a fault names as it starts.
+    fn named_brokers(&self, fault: &Fault) -> Vec<BrokerId> {
+        match (fault.spec.effect.target(), &fault.spec.effect) {
+            (None, _) => Vec::new(),
+            (_, Effect::Hold(..)) => Vec::from_iter(fault.subject),
+            (Some(Target::One(broker)), _) => Vec::from_iter(self.resolve(fault, broker)),
+            (Some(Target::List(ids)), _) => {
+                ids.iter().map(|&id| self.spec.broker_index(id)).collect()
+            }
+        }
+    }
+
+    /// Returns what an effect touches. `ids` are the brokers that it names.
+    fn scope(&self, effect: &Effect, ids: Vec<i32>) -> Scope {
+        use Command::*;
+        let index = |&target| self.spec.partition_index(target);
+        match effect {
+            Effect::Controller(..) | Effect::Hold(None, ..) => Scope::Cluster,
+            Effect::Brokers(..)
+            | Effect::Restarts(..)
+            | Effect::Hold(..)
+            | Effect::Admin(PreferLeader(..)) => Scope::Brokers(ids),
+            Effect::Links(links, ..) => match links.clone() {
+                LinkSet::Between {
+                    from,
+                    to,
+                    both_ways,
+                } => Scope::Links {
+                    from: Some(from),
+                    to: Some(to),
+                    both_ways,
+                },
+                LinkSet::Connections(client, servers) => Scope::Links {
+                    from: client.map(|end| match end {
+                        LinkEnd::Broker(id) => vec![Node::Broker(id)],
+                        LinkEnd::Client(name) => vec![Node::Client(name)],
+                    }),
+                    to: servers.map(|_| ids.into_iter().map(Node::Broker).collect()),
+                    both_ways: true,
+                },
+            },
+            Effect::Partition(it, _) | Effect::Admin(Elect(it, _) | CancelReassignment(it)) => {
+                Scope::Partitions(vec![index(it)])
+            }
+            Effect::Admin(Reassign(it)) => {
+                Scope::Partitions(it.targets.keys().map(index).collect())
+            }
+            &Effect::Admin(SetMinIsr(topic, _)) => {
+                Scope::Partitions(self.spec.partitions_of(topic).map(PartitionIndex).collect())
+            }
+            &Effect::Mirror(mirror, ..) => {
+                let copies = self.spec.lag.mirrors[mirror].partitions.iter();
+                Scope::Reader(copies.map(|(_, target)| index(target)).collect())
+            }
+            Effect::ShareWrites(..) => Scope::Reader(Vec::new()),
         }
     }
 
     pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
         let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-        fault.plan(
-            fault
-                .next
-                .zip(fault.spec.every.filter(|_| fault.spec.can_repeat()))
-                .map(|(at, every)| at + every),
-        );
+        let every = fault
+            .spec
+            .schedule
+            .every
+            .filter(|_| fault.spec.can_repeat());
+        fault.plan(fault.next.zip(every).map(|(at, every)| at + every));
         fault.schedule(index, &mut self.environment.scheduler);
         let spec = fault.spec.clone();
-        let named = match spec.kind {
-            FaultKind::Hold => spec.broker.and(fault.subject),
-            _ => self.resolve(&self.faults[index as usize]),
-        };
-        let brokers = match &spec.brokers[..] {
-            // Broker 0 is a placeholder for the faults that name no broker.
-            [] => vec![named.unwrap_or(BrokerId(0))],
-            ids => ids.iter().map(|&id| self.spec.broker_index(id)).collect(),
-        };
-        let end = now + spec.active_time();
-        let active = &mut self.faults[index as usize].active;
-        active.extend(brokers.iter().map(|&broker| (broker, end)));
-        let (fault, broker) = (index as usize, named.map(|id| self.spec.brokers[id].id));
-        observer.emit(now, Change::FaultStarted { fault, broker });
-        let (mut has_effect, mut stopped, mut has_end) = (false, Vec::new(), true);
-        if spec.is_operation() {
-            self.begin_operation(index, &spec, &brokers);
-            has_effect = true;
-            has_end = self.operate(index, observer);
-        } else {
-            for broker in brokers {
-                let id = self.spec.brokers[broker].id;
-                let was_running = self.brokers[broker].is_running();
-                let applied = self.apply_fault(index, &spec, broker, end, observer);
-                self.propagate(observer);
-                has_effect |= applied;
-                if applied && was_running && spec.kind.stops_a_node() && spec.names_a_broker() {
-                    observer.emit(now, Evidence::StoppedByFault { broker: id });
-                    stopped.push(broker);
-                }
-            }
-        }
+        let (fault, end) = (index as usize, now + spec.effect.active_time());
+        let brokers = self.named_brokers(&self.faults[fault]);
+        self.faults[fault].active.push_back((brokers.clone(), end));
+        let ids = Vec::from_iter(brokers.iter().map(|&it| self.spec.brokers[it].id));
+        let broker = matches!(spec.effect.target(), Some(Target::One(_))).then(|| ids[0]);
+        let scope = self.scope(&spec.effect, ids);
+        observer.emit(
+            now,
+            Change::FaultStarted {
+                fault,
+                broker,
+                scope,
+            },
+        );
+        let mut stopped = Vec::new();
+        let has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
+        let has_end = !spec.effect.is_operation() || self.operate(index, observer);
+        self.propagate(observer);
         if has_effect {
             self.last_fault = Some(now);
         }
@@ -309,120 +356,141 @@ impl Cluster {
         }
     }
 
-    /// Applies the fault with this `index` to broker `id` until `end`. Faults that name no broker
-    /// ignore `id`. Returns whether the fault had an effect.
-    fn apply_fault(
+    /// Starts the fault with this `index`, which names `brokers`. Returns whether it had an effect,
+    /// and adds the brokers that it stops to `stopped`.
+    fn apply(
         &mut self,
         index: u32,
         spec: &FaultSpec,
-        id: BrokerId,
-        end: SimTime,
+        brokers: &[BrokerId],
+        stopped: &mut Vec<BrokerId>,
         observer: &mut dyn Observer,
     ) -> bool {
-        use FaultKind::*;
-        let partition = self.spec.partition_index(spec.partition);
-        match spec.kind {
-            Pause if !self.brokers[id].is_running() => false,
-            Pause => {
+        let now = self.now();
+        match spec.effect {
+            Effect::Brokers(_, ref fault) => {
+                let mut has_effect = false;
+                for &id in brokers {
+                    let was_running = self.brokers[id].is_running();
+                    let applied = self.apply_to_broker(index, fault, id, observer);
+                    self.propagate(observer);
+                    has_effect |= applied;
+                    if applied && was_running && spec.effect.stop().is_some() {
+                        let broker = self.spec.brokers[id].id;
+                        observer.emit(now, Evidence::StoppedByFault { broker });
+                        stopped.push(id);
+                    }
+                }
+                has_effect
+            }
+            Effect::Restarts(_, restart) => {
+                self.begin_restarts(index, restart, brokers);
+                true
+            }
+            Effect::Links(ref links, how, length) => {
+                self.environment.monitor.on_network_fault(how);
+                let network = &mut self.environment.network;
+                network.start_fault(&spec.name, links, how, now + length)
+            }
+            // The network has already taken the message.
+            Effect::Hold(..) => true,
+            Effect::Controller(how, _) => {
+                self.stop_controller(how == FailoverCause::Pause, observer)
+            }
+            Effect::Admin(ref command) => self.send_command(index, command, observer),
+            Effect::Partition(target, action) => {
+                self.apply_to_partition(action, self.spec.partition_index(target), observer)
+            }
+            Effect::Mirror(mirror, how, _) => {
+                let tasks = self.spec.lag.tasks_of(mirror);
+                let stop = |it| self.mirror(it, observer, |task, cx| task.start_fault(how, cx));
+                tasks.map(stop).max() == Some(true)
+            }
+            Effect::ShareWrites(group, fault, _) => {
+                self.lag.set_write_fault(group, fault, true);
+                true
+            }
+        }
+    }
+
+    fn apply_to_broker(
+        &mut self,
+        index: u32,
+        fault: &BrokerFault,
+        id: BrokerId,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        use BrokerFault::*;
+        match *fault {
+            Pause(_) if !self.brokers[id].is_running() => false,
+            Pause(_) => {
                 self.has_paused = true;
                 if self.environment.machines[id].pause(index) {
                     self.emit_process_event(id, BrokerChangeKind::Paused, observer);
                 }
                 true
             }
-            Crash | PowerLoss | DiskLoss => self.crash(index, spec, id, observer),
-            Shutdown => self.broker(id, observer, |broker, cx| {
-                broker.shut_down(spec.restart_after, cx)
-            }),
-            SlowDisk | SlowNetwork => {
-                self.environment.machines[id].disk_delay += spec.extra;
-                if let Some(limit) = spec.limit {
-                    self.environment.network.degrade(id, spec.kind, limit, true);
-                    self.environment.advance_transfers();
-                }
+            Stop(how, restart_after) => self.stop(index, how, restart_after, id, observer),
+            DiskDelay { extra, .. } => {
+                self.environment.machines[id].disk_delay += extra;
                 true
             }
-            MetadataDelay => {
+            Limit(device, limit, _) => {
+                self.environment.network.degrade(id, device, limit, true);
+                self.environment.advance_transfers();
+                true
+            }
+            MetadataDelay(_) => {
                 self.controller.hold_metadata(id, index);
                 true
             }
-            MirrorRestart | MirrorCrash => spec.mirror.is_some_and(|mirror| {
-                let tasks = self.spec.lag.tasks_of(mirror);
-                let stop =
-                    |it| self.mirror(it, observer, |task, cx| task.start_fault(spec.kind, cx));
-                tasks.map(stop).max() == Some(true)
-            }),
-            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
-                self.lag.set_write_fault(spec, true);
-                true
-            }
-            Partition | LinkStall | LinkDelay | LinkLoss => {
-                self.environment.monitor.on_network_fault(spec.kind);
-                let part = spec.part(self.spec.brokers[id].id);
-                self.environment.network.start_fault(&part, end)
-            }
-            ControllerFailover => self.stop_controller(spec.pauses, observer),
-            Election => self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |it| {
-                it.prefer_leader(partition, id)
-            }),
-            Reassignment => spec.reassignment.targets.iter().all(|(&target, ids)| {
-                let partition = self.spec.partition_index(target);
-                let brokers = Vec::from_iter(ids.iter().map(|&id| self.spec.broker_index(id)));
-                self.administer(IsrAuthor::REASSIGNMENT, observer, |it| {
-                    it.reassign(partition, &brokers).is_ok()
-                })
-            }),
-            CancelReassignment => self.administer(IsrAuthor::REASSIGNMENT, observer, |it| {
-                it.cancel_reassignment(partition).is_ok()
-            }),
-            PreferredElection => self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |it| {
-                it.elect_leader(partition, ManualElection::Preferred)
-                    .is_ok()
-            }),
-            UncleanElection => self.administer(IsrAuthor::UNCLEAN_ELECTION, observer, |it| {
-                it.elect_leader(partition, ManualElection::Unclean).is_ok()
-            }),
-            MinIsrChange => {
-                let partitions = self.spec.partitions_of(spec.partition.0);
-                self.administer(
-                    IsrAuthor::Controller("min-isr-change"),
-                    observer,
-                    |controller| {
-                        for partition in partitions.map(PartitionIndex) {
-                            controller.set_min_insync_replicas(partition, spec.min_insync_replicas);
-                        }
-                        true
-                    },
-                )
-            }
-            ThrottleChange => {
-                let affected = if spec.names_a_broker() {
-                    std::slice::from_mut(&mut self.brokers[id])
-                } else {
-                    &mut self.brokers[..]
-                };
-                for broker in affected {
-                    for &(side, rate) in &spec.rates {
-                        broker.set_throttle_rate(side, rate);
-                    }
+            Throttle(ref rates) => {
+                for &(side, rate) in rates {
+                    self.brokers[id].set_throttle_rate(side, rate);
                 }
                 true
             }
-            FetcherStall => self.host_on(id, partition).is_some_and(|host| {
+            FetcherStall(target, length) => {
+                let Some(host) = self.host_on(id, self.spec.partition_index(target)) else {
+                    return false;
+                };
                 let is_stalled = self.broker(id, observer, |broker, cx| {
                     broker.stall_replica(host.replica, index, cx)
                 });
                 // This fault lasts until something starts the partition again.
-                if is_stalled && spec.length.is_zero() {
+                if is_stalled && length.is_none() {
                     observer.emit(self.now(), Evidence::DisturbanceBegan);
                     self.stalls.push((index, host));
                 }
                 is_stalled
-            }),
-            // The network has already taken the message.
-            Hold => true,
-            // The operator runs the commands.
-            RollingRestart | BrokerReplacement => true,
+            }
+            DeleteCheckpoints => self.brokers[id].delete_checkpoints(),
+            SessionExpiry => self.controller(observer, |node, cx| node.expire_session(id, cx)),
+            Heartbeat if self.environment.machines[id].is_paused() => false,
+            Heartbeat => self.broker(id, observer, Broker::heartbeat_now),
+            LagTimeout(_) | MetadataRefresh if !self.is_responsive(id) => false,
+            LagTimeout(follower) => {
+                let follower = self.spec.broker_index(follower);
+                self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))
+            }
+            MetadataRefresh => {
+                let version = self.brokers[id].metadata_version();
+                for producer in &mut self.producers {
+                    producer.set_metadata(version);
+                }
+                !self.producers.is_empty()
+            }
+        }
+    }
+
+    fn apply_to_partition(
+        &mut self,
+        action: PartitionAction,
+        partition: PartitionIndex,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        use PartitionAction::*;
+        match action {
             DeleteRecords => self.serving_leader(partition).is_some_and(|leader| {
                 self.broker(leader.broker, observer, |broker, cx| {
                     broker.delete_records(leader.replica, cx)
@@ -436,58 +504,46 @@ impl Cluster {
                     .count()
                     > 0
             }
-            DeleteCheckpoints => self.brokers[id].delete_checkpoints(),
             EmptyIsrChange => self.serving_leader(partition).is_some_and(|host| {
                 self.broker(host.broker, observer, |broker, cx| {
                     broker.propose_same_isr(host.replica, cx)
                 })
             }),
-            SessionExpiry => self.controller(observer, |node, cx| node.expire_session(id, cx)),
-            Heartbeat if self.environment.machines[id].is_paused() => false,
-            Heartbeat => self.broker(id, observer, Broker::heartbeat_now),
-            LagTimeout | MetadataRefresh if !self.is_responsive(id) => false,
-            LagTimeout => {
-                let follower = self.spec.broker_index(spec.follower);
-                self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))
-            }
-            MetadataRefresh => {
-                let version = self.brokers[id].metadata_version();
-                for producer in &mut self.producers {
-                    producer.set_metadata(version);
-                }
-                !self.producers.is_empty()
-            }
         }
     }
 
-    /// Kills a broker's process. Returns whether that had an effect.
-    fn crash(
+    /// Ends a broker's process. Returns whether that had an effect.
+    fn stop(
         &mut self,
         index: u32,
-        spec: &FaultSpec,
+        how: Stop,
+        restart_after: Option<SimDuration>,
         id: BrokerId,
         observer: &mut dyn Observer,
     ) -> bool {
         let mut ends;
-        let disk = match spec.kind {
-            FaultKind::PowerLoss => {
+        let disk = match how {
+            Stop::Shutdown => {
+                return self.broker(id, observer, |it, cx| it.shut_down(restart_after, cx));
+            }
+            Stop::PowerLoss(unflushed) => {
                 let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-                fault.flush_before(now - spec.unflushed);
+                fault.flush_before(now - unflushed);
                 ends = fault.flushed[id].clone();
                 for &(_, host, end) in fault.unflushed.iter().filter(|it| it.1.broker == id) {
                     ends[host.replica] = ends[host.replica].min(end);
                 }
                 Disk::Flushed(&ends)
             }
-            FaultKind::DiskLoss => Disk::Empty,
-            _ => Disk::Kept,
+            Stop::DiskLoss => Disk::Empty,
+            Stop::Crash => Disk::Kept,
         };
-        let loses_power = spec.kind == FaultKind::PowerLoss && self.brokers[id].may_be_unflushed();
+        let loses_power = matches!(how, Stop::PowerLoss(_)) && self.brokers[id].may_be_unflushed();
         if loses_power {
             self.environment.machines[id].resets.get_or_insert_default();
         }
         let has_effect = self.broker(id, observer, |broker, cx| {
-            broker.crash(disk, spec.restart_after, cx)
+            broker.crash(disk, restart_after, cx)
         });
         // These only free the state of its connections, and are no messages.
         if loses_power {
@@ -499,15 +555,68 @@ impl Cluster {
     pub(super) fn end_fault(&mut self, index: u32, observer: &mut dyn Observer) {
         self.environment.monitor.on_fault_ended(index);
         self.check_invariants();
-        let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-        observer.emit(
-            now,
-            Change::FaultEnded {
-                fault: index as usize,
-            },
-        );
-        for _ in 0..fault.spec.brokers.len().max(1) {
-            self.revert_fault(index, observer);
+        let fault = index as usize;
+        observer.emit(self.now(), Change::FaultEnded { fault });
+        let Fault { spec, active, .. } = &mut self.faults[fault];
+        let (brokers, _) = active.pop_front().expect("the fault has started");
+        match spec.effect.clone() {
+            Effect::Brokers(_, fault) => {
+                for id in brokers {
+                    self.revert_on_broker(index, &fault, id, observer);
+                }
+            }
+            Effect::Links(_, how, _) => {
+                self.environment.monitor.on_network_fault(how);
+                self.environment.network.end_fault(&spec.name);
+            }
+            Effect::Hold(..) => {
+                for message in self.environment.network.release(index) {
+                    self.arrive(&Scheduled::Deliver(message), observer);
+                }
+            }
+            Effect::Controller(..) => {
+                let mut active = self.faults.iter().filter(|other| !other.active.is_empty());
+                if !active.any(|other| matches!(other.spec.effect, Effect::Controller(..))) {
+                    self.controller(observer, |node, cx| node.start(cx));
+                }
+            }
+            Effect::Mirror(mirror, ..) => {
+                for task in self.spec.lag.tasks_of(mirror) {
+                    self.mirror(task, observer, MirrorTask::end_fault);
+                }
+            }
+            Effect::ShareWrites(group, fault, _) => self.lag.set_write_fault(group, fault, false),
+            Effect::Restarts(..) | Effect::Admin(_) | Effect::Partition(..) => {}
+        }
+    }
+
+    fn revert_on_broker(
+        &mut self,
+        index: u32,
+        fault: &BrokerFault,
+        id: BrokerId,
+        observer: &mut dyn Observer,
+    ) {
+        use BrokerFault::*;
+        match *fault {
+            Pause(_) => self.resume(index, id, observer),
+            DiskDelay { extra, .. } => self.environment.machines[id].disk_delay -= extra,
+            Limit(device, limit, _) => {
+                self.environment.network.degrade(id, device, limit, false);
+                self.environment.advance_transfers();
+            }
+            MetadataDelay(_) => self.release_metadata(index, id, observer),
+            FetcherStall(target, Some(_)) => {
+                if let Some(host) = self.host_on(id, self.spec.partition_index(target)) {
+                    self.broker(id, observer, |broker, cx| {
+                        broker.resume_replica(host.replica, index, cx)
+                    });
+                }
+            }
+            // The broker ends these itself.
+            Stop(..) | FetcherStall(_, None) => {}
+            Throttle(_) | LagTimeout(_) | DeleteCheckpoints | MetadataRefresh | SessionExpiry
+            | Heartbeat => {}
         }
     }
 
@@ -519,69 +628,6 @@ impl Cluster {
             !self.brokers[host.broker].is_stalled(host.replica, *fault)
         });
         cleared.for_each(|_| observer.emit(now, Evidence::DisturbanceEnded));
-    }
-
-    /// Ends the effect of a fault on the first of its `active` brokers.
-    fn revert_fault(&mut self, index: u32, observer: &mut dyn Observer) {
-        use FaultKind::*;
-        let Fault { spec, active, .. } = &mut self.faults[index as usize];
-        let (id, _) = active.pop_front().expect("the fault has started");
-        match spec.kind {
-            Pause => self.resume(index, id, observer),
-            SlowDisk | SlowNetwork => {
-                self.environment.machines[id].disk_delay -= spec.extra;
-                if let Some(limit) = spec.limit {
-                    self.environment
-                        .network
-                        .degrade(id, spec.kind, limit, false);
-                    self.environment.advance_transfers();
-                }
-            }
-            MetadataDelay => self.release_metadata(index, id, observer),
-            Hold => {
-                for message in self.environment.network.release(index) {
-                    self.arrive(&Scheduled::Deliver(message), observer);
-                }
-            }
-            FetcherStall if !spec.length.is_zero() => {
-                let partition = self.spec.partition_index(spec.partition);
-                if let Some(host) = self.host_on(id, partition) {
-                    self.broker(id, observer, |broker, cx| {
-                        broker.resume_replica(host.replica, index, cx)
-                    });
-                }
-            }
-            MirrorRestart | MirrorCrash => {
-                for task in spec.mirror.map_or(0..0, |it| self.spec.lag.tasks_of(it)) {
-                    self.mirror(task, observer, MirrorTask::end_fault);
-                }
-            }
-            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
-                self.lag.set_write_fault(spec, false)
-            }
-            Partition | LinkStall | LinkDelay | LinkLoss => {
-                self.environment.monitor.on_network_fault(spec.kind);
-                let part = spec.part(self.spec.brokers[id].id);
-                self.environment.network.end_fault(&part);
-            }
-            ControllerFailover => {
-                let mut active = self.faults.iter().filter(|other| !other.active.is_empty());
-                if !active.any(|other| other.spec.kind == ControllerFailover) {
-                    self.controller(observer, |node, cx| node.start(cx));
-                }
-            }
-            _ => {}
-        }
-    }
-
-    /// Runs an operator's command on the controller, as `author`. Returns whether it succeeded.
-    fn administer(
-        &mut self,
-        author: IsrAuthor,
-        observer: &mut dyn Observer,
-        command: impl FnOnce(&mut Controller) -> bool,
-    ) -> bool {
-        self.controller(observer, |node, cx| node.administer_as(author, cx, command))
     }
 
     fn emit_process_event(
@@ -682,7 +728,8 @@ impl Cluster {
         // If another delay of this broker also ends now, the last one delivers the metadata.
         if other_delays
             .iter()
-            .any(|&other| self.faults[other as usize].active.contains(&(id, now)))
+            .flat_map(|&other| &self.faults[other as usize].active)
+            .any(|(brokers, end)| *end == now && brokers.contains(&id))
         {
             return;
         }

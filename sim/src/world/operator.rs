@@ -1,4 +1,4 @@
-//! The operator, who takes the steps of an [operation](FaultSpec::is_operation).
+//! The operator, who sends commands and takes the steps of an [operation](crate::spec::Effect::is_operation).
 //!
 //! Like a script around Kafka's tools, it polls the controller's metadata and the brokers'
 //! processes, and runs commands. It knows none of Kafka's rules.
@@ -9,10 +9,10 @@ use super::Cluster;
 use crate::engine::SimDuration;
 use crate::event::{Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, Delay, IsrAuthor};
-use crate::spec::{FaultKind, FaultSpec, Wait};
+use crate::spec::{Command, ManualElection, Reassignment, Restart, Wait};
 use crate::summary::OperationSummary;
 
 const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
@@ -56,7 +56,7 @@ enum Work {
 
 #[derive(Clone, Debug)]
 struct Restarts {
-    spec: Box<FaultSpec>,
+    spec: Restart,
     /// The current broker, followed by the later ones.
     brokers: VecDeque<BrokerId>,
     phase: Phase,
@@ -104,39 +104,104 @@ impl Work {
 }
 
 impl Cluster {
-    /// Gives the fault with this index an operator. A restart handles the `brokers` in order.
-    pub(super) fn begin_operation(&mut self, index: u32, spec: &FaultSpec, brokers: &[BrokerId]) {
-        let targets = &spec.reassignment.targets;
-        let (unit, steps, work) = match spec.reassignment.concurrency {
-            None => {
-                let work = Restarts {
-                    spec: Box::new(spec.clone()),
-                    brokers: brokers.iter().copied().collect(),
-                    phase: Phase::Stopping,
-                    closing: SimDuration::ZERO,
-                    unhealthy: 0,
-                };
-                ("broker", brokers.len(), Work::Restarts(work))
+    /// Sends the command of the fault with this index. Returns whether it had an effect.
+    pub(super) fn send_command(
+        &mut self,
+        index: u32,
+        command: &Command,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        match *command {
+            Command::PreferLeader(target, id) => {
+                let (partition, id) = (
+                    self.spec.partition_index(target),
+                    self.spec.broker_index(id),
+                );
+                self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |it| {
+                    it.prefer_leader(partition, id)
+                })
             }
-            Some(concurrency) => {
-                let pending = targets.iter().map(|(&partition, ids)| {
-                    let replicas = ids.iter().map(|&id| self.spec.broker_index(id));
-                    (self.spec.partition_index(partition), replicas.collect())
-                });
-                let work = Moves {
-                    concurrency,
-                    pending: pending.collect(),
-                    moving: Vec::new(),
+            Command::Elect(target, how) => {
+                let partition = self.spec.partition_index(target);
+                let author = match how {
+                    ManualElection::Preferred => IsrAuthor::PREFERRED_ELECTION,
+                    ManualElection::Unclean => IsrAuthor::UNCLEAN_ELECTION,
                 };
-                ("partition", targets.len(), Work::Moves(work))
+                self.administer(author, observer, |it| {
+                    it.elect_leader(partition, how).is_ok()
+                })
             }
+            Command::Reassign(ref moves) => self.reassign(index, moves, observer),
+            Command::CancelReassignment(target) => {
+                let partition = self.spec.partition_index(target);
+                self.administer(IsrAuthor::REASSIGNMENT, observer, |it| {
+                    it.cancel_reassignment(partition).is_ok()
+                })
+            }
+            Command::SetMinIsr(topic, value) => {
+                let partitions = self.spec.partitions_of(topic);
+                self.administer(IsrAuthor::Controller("min-isr-change"), observer, |it| {
+                    for partition in partitions.map(PartitionIndex) {
+                        it.set_min_insync_replicas(partition, value);
+                    }
+                    true
+                })
+            }
+        }
+    }
+
+    /// Runs an operator's command on the controller, as `author`. Returns whether it succeeded.
+    fn administer(
+        &mut self,
+        author: IsrAuthor,
+        observer: &mut dyn Observer,
+        command: impl FnOnce(&mut Controller) -> bool,
+    ) -> bool {
+        self.controller(observer, |node, cx| node.administer_as(author, cx, command))
+    }
+
+    /// Lets an operator restart the `brokers` in order, for the fault with this index.
+    pub(super) fn begin_restarts(&mut self, index: u32, spec: Restart, brokers: &[BrokerId]) {
+        let work = Restarts {
+            spec,
+            brokers: brokers.iter().copied().collect(),
+            phase: Phase::Stopping,
+            closing: SimDuration::ZERO,
+            unhealthy: 0,
         };
+        self.begin_operation(index, Work::Restarts(work), "broker", 0);
+    }
+
+    /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one.
+    fn reassign(&mut self, index: u32, moves: &Reassignment, observer: &mut dyn Observer) -> bool {
+        let pending: Vec<(_, Vec<_>)> =
+            Vec::from_iter(moves.targets.iter().map(|(&target, ids)| {
+                let replicas = ids.iter().map(|&id| self.spec.broker_index(id));
+                (self.spec.partition_index(target), replicas.collect())
+            }));
+        let Some(concurrency) = moves.concurrency else {
+            return pending.iter().all(|(partition, brokers)| {
+                self.administer(IsrAuthor::REASSIGNMENT, observer, |it| {
+                    it.reassign(*partition, brokers).is_ok()
+                })
+            });
+        };
+        let work = Moves {
+            concurrency,
+            pending,
+            moving: Vec::new(),
+        };
+        self.begin_operation(index, Work::Moves(work), "partition", moves.skipped);
+        true
+    }
+
+    fn begin_operation(&mut self, index: u32, work: Work, unit: &'static str, skipped: usize) {
         let summary = OperationSummary {
-            name: spec.name.clone(),
+            name: self.spec.faults[index as usize].name.clone(),
             unit,
-            steps,
+            steps: work.commands_left(),
             steps_completed: 0,
-            skipped: spec.reassignment.skipped,
+            skipped,
             started: self.now(),
             finished: None,
         };
@@ -206,10 +271,7 @@ impl Cluster {
                         return Some(POLL_INTERVAL);
                     }
                     work.phase = Phase::Down;
-                    return Some(
-                        std::mem::take(&mut work.closing)
-                            + work.spec.restart_after.unwrap_or_default(),
-                    );
+                    return Some(std::mem::take(&mut work.closing) + work.spec.after);
                 }
                 (Phase::Down, wait) => {
                     self.broker(id, observer, Broker::start);
@@ -260,7 +322,7 @@ impl Cluster {
             work.closing = self.environment.machines[id].draw(Delay::Shutdown);
         }
         let is_down = !self.brokers[id].is_running();
-        if is_down && spec.kind == FaultKind::BrokerReplacement {
+        if is_down && spec.replaces_disk {
             self.broker(id, observer, Broker::replace_disk);
         }
         is_down
@@ -305,14 +367,12 @@ impl Cluster {
         }
         let count = (work.concurrency - work.moving.len()).min(work.pending.len());
         if count > 0 {
-            self.controller(observer, |node, cx| {
-                node.administer_as(IsrAuthor::REASSIGNMENT, cx, |controller| {
-                    let accepted = work.pending.extract_if(..count, |(partition, target)| {
-                        controller.reassign(*partition, target).is_ok()
-                    });
-                    work.moving.extend(accepted);
-                    true
-                })
+            self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
+                let accepted = work.pending.extract_if(..count, |(partition, target)| {
+                    controller.reassign(*partition, target).is_ok()
+                });
+                work.moving.extend(accepted);
+                true
             });
         }
         (work.pending.len() + work.moving.len() > 0).then_some(POLL_INTERVAL)

@@ -60,20 +60,13 @@ fn cluster() -> ClusterSpec {
 
 #[test]
 fn a_leader_dies_with_uncommitted_records_and_rejoins() {
-    let cut = FaultSpec {
-        kind: FaultKind::Partition,
-        from: vec![Node::Broker(1)],
-        to: vec![Node::Broker(2), Node::Broker(3)],
-        both_ways: true,
-        length: ms(2_000),
-        ..FaultSpec::default()
-    };
-    let crash = FaultSpec {
-        kind: FaultKind::Crash,
-        broker: Some(1.into()),
-        restart_after: Some(ms(20_000)),
-        ..FaultSpec::default()
-    };
+    let cut = separate(
+        vec![Node::Broker(1)],
+        vec![Node::Broker(2), Node::Broker(3)],
+        true,
+        ms(2_000),
+    );
+    let crash = stop(1, Stop::Crash, Some(ms(20_000)));
     let mut spec = cluster();
     spec.replication.min_insync_replicas = 3;
     spec.faults = vec![
@@ -106,14 +99,7 @@ fn a_leader_dies_with_uncommitted_records_and_rejoins() {
 
 #[test]
 fn a_reassignment_replaces_the_leader() {
-    let reassignment = FaultSpec {
-        kind: FaultKind::Reassignment,
-        reassignment: Reassignment {
-            targets: [((0, 0), vec![2, 3])].into(),
-            ..Default::default()
-        },
-        ..FaultSpec::default()
-    };
+    let reassignment = reassign(vec![2, 3]);
     let mut spec = cluster();
     spec.topics[0].partitions[0].replicas = vec![1, 2];
     spec.faults = vec![named_fault("move", 10_050, reassignment)];
@@ -152,12 +138,7 @@ fn a_partition_without_a_live_replica_is_offline() {
 
 #[test]
 fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
-    let late = FaultSpec {
-        kind: FaultKind::MetadataDelay,
-        broker: Some(1.into()),
-        length: ms(45_000),
-        ..FaultSpec::default()
-    };
+    let late = Effect::Brokers(1.into(), BrokerFault::MetadataDelay(ms(45_000)));
     let mut spec = cluster();
     spec.faults = vec![named_fault("late", 1_000, late), pause(2, 2_000, 50_000)];
     let (states, _) = observe::<States>(&spec, 1);
@@ -170,20 +151,8 @@ fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
 
 #[test]
 fn a_response_can_overtake_the_metadata_and_a_proposal_can_stay_open() {
-    let cut = |from, to, length| FaultSpec {
-        kind: FaultKind::Partition,
-        from: vec![from],
-        to: vec![to],
-        both_ways: false,
-        length: ms(length),
-        ..FaultSpec::default()
-    };
-    let late = FaultSpec {
-        kind: FaultKind::MetadataDelay,
-        broker: Some(1.into()),
-        length: ms(30_000),
-        ..FaultSpec::default()
-    };
+    let cut = |from, to, length| separate(vec![from], vec![to], false, ms(length));
+    let late = Effect::Brokers(1.into(), BrokerFault::MetadataDelay(ms(30_000)));
     let mut spec = cluster();
     spec.replication.replica_lag_time_max = ms(2_000);
     spec.faults = vec![

@@ -214,10 +214,7 @@ fn an_isr_change_allocates_only_its_list_of_replicas() {
     // One follower pauses for longer than the lag time, again and again.
     let mut spec = busy("post-4485", Acks::Leader);
     spec.replication.zookeeper_session_timeout = ms(60_000);
-    spec.faults.push(FaultSpec {
-        every: Some(ms(60_000)),
-        ..pause(3, 5_000, 20_000)
-    });
+    spec.faults.push(repeated(pause(3, 5_000, 20_000), 60_000));
     let (short, few, _) = run_for(&spec, 600);
     let (long, many, events) = run_for(&spec, 6_000);
     assert!(
@@ -226,7 +223,7 @@ fn an_isr_change_allocates_only_its_list_of_replicas() {
         many.isr_changes
     );
     // Each occurrence of a fault allocates too. A short pause shows how much.
-    spec.faults[0].kind = pause(3, 5_000, 1_000).kind;
+    spec.faults[0].effect = pause(3, 5_000, 1_000).effect;
     let [first, all] = [600, 6_000].map(|seconds| run_for(&spec, seconds).0.count_total);
     let more = (long.count_total - short.count_total).saturating_sub(all - first);
     assert!(
@@ -272,18 +269,14 @@ fn long_series_of_failed_or_uncommitted_records_take_bounded_memory() {
         // Both followers are paused, so nothing is committed.
         spec.replication.replica_lag_time_max = ms(300_000);
         spec.replication.broker_session_timeout = ms(300_000);
-        spec.faults = Vec::from_iter((2..=3).map(|broker| FaultSpec {
-            name: format!("pause {broker}"),
-            ..pause(broker, 1_000, 60_000)
-        }));
         spec.producers.truncate(1);
         spec.producers[0].partitioner = Partitioner::Partition(0);
         spec.producers[0].settings.buffer_memory = 50_000;
         spec.producers[0].settings.max_block = ms(100);
         let [few, many] = [52_000, 252_000].map(|duration_ms| {
-            for fault in &mut spec.faults {
-                fault.length = ms(duration_ms + 8_000);
-            }
+            spec.faults = [2, 3]
+                .map(|broker| pause(broker, 1_000, duration_ms + 8_000))
+                .into();
             spec.producers[0].arrivals = Arrivals::Constant {
                 first: at_ms(2_000),
                 interval: SimDuration::from_micros(400),

@@ -130,11 +130,7 @@ fn an_election_loses_unreplicated_records() {
             records: Some(2),
         }],
     };
-    let election = FaultSpec {
-        kind: FaultKind::Election,
-        broker: Some(BrokerRef::Id(2)),
-        ..FaultSpec::default()
-    };
+    let election = elect(2);
     spec.faults = vec![named_fault("election", 5_020, election)];
     spec.links.producer = LinkSpec::constant(ms(1));
     let summary = simulate(&spec);

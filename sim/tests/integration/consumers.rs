@@ -62,20 +62,12 @@ fn cluster(profile: &str, seconds: u64) -> ClusterSpec {
     spec
 }
 
-fn fault(effect: FaultSpec, at: u64) -> FaultSpec {
+fn fault(effect: Effect, at: u64) -> FaultSpec {
     named_fault(&format!("fault at {at}"), at, effect)
 }
 
 fn crash(broker: i32, at: u64, restart_after: Option<u64>) -> FaultSpec {
-    fault(
-        FaultSpec {
-            kind: FaultKind::Crash,
-            broker: Some(broker.into()),
-            restart_after: restart_after.map(ms),
-            ..FaultSpec::default()
-        },
-        at,
-    )
+    fault(stop(broker, Stop::Crash, restart_after.map(ms)), at)
 }
 
 fn simulate(spec: &ClusterSpec) -> (Gaps, RunSummary) {

@@ -47,15 +47,7 @@ fn move_leader(profile: &str) -> ClusterSpec {
     let profile: Profile = profile.parse().unwrap();
     let mut spec = one_partition(profile.name(), 2, 3_000);
     spec.links.follower = LinkSpec::constant(ms(40));
-    spec.faults = vec![named_fault(
-        "election",
-        1_000,
-        FaultSpec {
-            kind: FaultKind::Election,
-            broker: Some(BrokerRef::Id(2)),
-            ..FaultSpec::default()
-        },
-    )];
+    spec.faults = vec![named_fault("election", 1_000, elect(2))];
     spec
 }
 

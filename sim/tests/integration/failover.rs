@@ -133,8 +133,17 @@ fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
     (recorder, summary)
 }
 
-fn fault(effect: FaultSpec) -> FaultSpec {
+fn fault(effect: Effect) -> FaultSpec {
     named_fault("fault", 30_000, effect)
+}
+
+fn controller_failover(pauses: bool, length: SimDuration) -> Effect {
+    let how = if pauses {
+        FailoverCause::Pause
+    } else {
+        FailoverCause::Crash
+    };
+    Effect::Controller(how, length)
 }
 
 impl Recorder {
@@ -170,12 +179,10 @@ fn a_healthy_cluster_changes_nothing() {
 #[test]
 fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Pause,
-        broker: Some(BrokerRef::Id(1)),
-        length: ms(25_000),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(Effect::Brokers(
+        1.into(),
+        BrokerFault::Pause(ms(25_000)),
+    ))];
     let (recorder, _) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
@@ -216,12 +223,7 @@ fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
 fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
     let mut spec = six_partitions("kafka-3.9", 400);
     let restart_after = Some(ms(20_000));
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Crash,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after,
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(stop(1, Stop::Crash, restart_after))];
     let (recorder, summary) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
@@ -246,18 +248,8 @@ fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
 
 #[test]
 fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
-    let crash = |after| FaultSpec {
-        kind: FaultKind::Crash,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after: Some(ms(after)),
-        ..FaultSpec::default()
-    };
-    let pause = |length| FaultSpec {
-        kind: FaultKind::Pause,
-        broker: Some(BrokerRef::Id(1)),
-        length: ms(length),
-        ..FaultSpec::default()
-    };
+    let crash = |after| stop(1, Stop::Crash, Some(ms(after)));
+    let pause = |length| Effect::Brokers(1.into(), BrokerFault::Pause(ms(length)));
     let cases = [
         ("kafka-3.9", crash(20_000), 7_000..9_010),
         ("kafka-3.9", crash(0), 3_000..5_000),
@@ -297,26 +289,18 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
 
 #[test]
 fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
-    let shutdown = |restart_after| FaultSpec {
-        kind: FaultKind::Shutdown,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after,
-        ..FaultSpec::default()
-    };
-    let stall = FaultSpec {
-        kind: FaultKind::LinkStall,
-        client: Some(LinkEnd::Broker(1)),
-        length: ms(21_500),
-        ..FaultSpec::default()
-    };
-    let late_response = FaultSpec {
-        kind: FaultKind::Partition,
-        from: vec![Node::Controller],
-        to: vec![Node::Broker(1)],
-        both_ways: false,
-        length: ms(2_000),
-        ..FaultSpec::default()
-    };
+    let shutdown = |restart_after| stop(1, Stop::Shutdown, restart_after);
+    let stall = Effect::Links(
+        LinkSet::Connections(Some(LinkEnd::Broker(1)), None),
+        Impairment::Stall,
+        ms(21_500),
+    );
+    let late_response = separate(
+        vec![Node::Controller],
+        vec![Node::Broker(1)],
+        false,
+        ms(2_000),
+    );
     let faults = [
         named_fault("in-sync", 2_000, shutdown(Some(ms(3_000)))),
         named_fault("stall", 4_500, stall),
@@ -357,15 +341,11 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
         interval: SimDuration::from_micros(1),
         until: None,
     };
-    spec.faults = vec![FaultSpec {
-        at: SimTime::ZERO,
-        ..fault(FaultSpec {
-            kind: FaultKind::Pause,
-            broker: Some(1.into()),
-            length: ms(900_000),
-            ..FaultSpec::default()
-        })
-    }];
+    spec.faults = vec![named_fault(
+        "fault",
+        0,
+        Effect::Brokers(1.into(), BrokerFault::Pause(ms(900_000))),
+    )];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (end, _) = cluster
         .run(&RunOptions::default(), &mut NoObserver, &mut |_| true)
@@ -383,12 +363,7 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
 #[test]
 fn a_broker_that_restarts_immediately_waits_for_its_old_session() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Crash,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after: Some(ms(0)),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(stop(1, Stop::Crash, Some(ms(0))))];
     let (recorder, _) = simulate(&spec, 1);
     assert!(
         recorder.when(1, BrokerChangeKind::RegistrationRefused)
@@ -410,12 +385,7 @@ fn a_broker_that_restarts_immediately_waits_for_its_old_session() {
 #[test]
 fn a_controlled_shutdown_moves_leaders_first() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Shutdown,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after: Some(ms(5_000)),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(stop(1, Stop::Shutdown, Some(ms(5_000))))];
     let (recorder, summary) = simulate(&spec, 1);
     assert!(
         recorder.gap(&[0, 1, 2, 3, 4, 5]) < 2_000,
@@ -438,12 +408,7 @@ fn the_last_member_stays_in_the_isr() {
     spec.faults = (1..=3)
         .map(|broker| FaultSpec {
             name: format!("{broker}"),
-            ..fault(FaultSpec {
-                kind: FaultKind::Crash,
-                broker: Some(broker.into()),
-                restart_after: Some(ms(20_000)),
-                ..FaultSpec::default()
-            })
+            ..fault(stop(broker, Stop::Crash, Some(ms(20_000))))
         })
         .collect();
     let (recorder, summary) = simulate(&spec, 1);
@@ -466,13 +431,7 @@ fn the_last_member_stays_in_the_isr() {
 fn a_power_loss_drops_the_end_of_the_log() {
     let mut spec = six_partitions("kafka-3.9", 90);
     let unflushed = ms(2_000);
-    let power_loss = FaultSpec {
-        kind: FaultKind::PowerLoss,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after: Some(ms(20_000)),
-        unflushed,
-        ..FaultSpec::default()
-    };
+    let power_loss = stop(1, Stop::PowerLoss(unflushed), Some(ms(20_000)));
     spec.faults = vec![fault(power_loss)];
     let (recorder, summary) = simulate(&spec, 1);
     // A record each 20 ms to each partition.
@@ -495,12 +454,7 @@ fn a_power_loss_drops_the_end_of_the_log() {
 #[test]
 fn a_broker_with_an_empty_disk_copies_everything() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    let disk_loss = FaultSpec {
-        kind: FaultKind::DiskLoss,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after: Some(ms(20_000)),
-        ..FaultSpec::default()
-    };
+    let disk_loss = stop(1, Stop::DiskLoss, Some(ms(20_000)));
     spec.faults = vec![fault(disk_loss)];
     let (recorder, _) = simulate(&spec, 1);
     assert!(
@@ -517,14 +471,12 @@ fn a_broker_with_an_empty_disk_copies_everything() {
 fn a_leader_behind_a_partition_is_replaced() {
     let mut spec = six_partitions("kafka-3.9", 120);
     let others = vec![Node::Broker(2), Node::Broker(3), Node::Controller];
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Partition,
-        from: vec![Node::Broker(1)],
-        to: others,
-        both_ways: true,
-        length: ms(20_000),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(separate(
+        vec![Node::Broker(1)],
+        others,
+        true,
+        ms(20_000),
+    ))];
     let (recorder, _) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
     assert!((37_000..=39_010).contains(&fenced), "fenced at {fenced}");
@@ -536,14 +488,12 @@ fn a_leader_behind_a_partition_is_replaced() {
 fn hold_responses(profile: &str, length_ms: u64) -> Recorder {
     let mut spec = six_partitions(profile, 90);
     spec.brokers[0].heartbeat_phase = Some(ms(500));
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Partition,
-        from: vec![Node::Controller],
-        to: vec![Node::Broker(1)],
-        both_ways: false,
-        length: ms(length_ms),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(separate(
+        vec![Node::Controller],
+        vec![Node::Broker(1)],
+        false,
+        ms(length_ms),
+    ))];
     simulate(&spec, 1).0
 }
 
@@ -568,18 +518,8 @@ fn from_4_0_on_a_broker_waits_one_interval_after_a_heartbeat_has_timed_out() {
 fn without_a_controller_nobody_is_fenced() {
     for pauses in [false, true] {
         let mut spec = six_partitions("kafka-3.9", 150);
-        let crash = FaultSpec {
-            kind: FaultKind::Crash,
-            broker: Some(BrokerRef::Id(1)),
-            restart_after: Some(ms(60_000)),
-            ..FaultSpec::default()
-        };
-        let controller = FaultSpec {
-            kind: FaultKind::ControllerFailover,
-            pauses,
-            length: ms(15_000),
-            ..FaultSpec::default()
-        };
+        let crash = stop(1, Stop::Crash, Some(ms(60_000)));
+        let controller = controller_failover(pauses, ms(15_000));
         spec.faults = vec![
             fault(crash),
             FaultSpec {
@@ -616,12 +556,10 @@ fn a_fault_can_target_the_current_leader() {
         topic: 0,
         partition: 2,
     };
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Pause,
-        broker: Some(broker),
-        length: ms(2_000),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(Effect::Brokers(
+        Target::One(broker),
+        BrokerFault::Pause(ms(2_000)),
+    ))];
     let (recorder, summary) = simulate(&spec, 1);
     assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
     // It leads two partitions, and the leaders of four wait for it.
@@ -654,12 +592,7 @@ fn a_rolling_restart_of_a_hundred_brokers() {
             named_fault(
                 &format!("restart {number}"),
                 2_000 + 5_850 * number as u64,
-                FaultSpec {
-                    kind: FaultKind::Shutdown,
-                    broker: Some(BrokerRef::Id(number + 1)),
-                    restart_after: Some(ms(2_000)),
-                    ..FaultSpec::default()
-                },
+                stop(number + 1, Stop::Shutdown, Some(ms(2_000))),
             )
         })
         .collect();
@@ -707,12 +640,7 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
         let mut spec = six_partitions(profile, 90);
         let session = spec.replication.zookeeper_session_timeout.as_millis();
         let restart_after = Some(ms(30_000));
-        spec.faults = vec![fault(FaultSpec {
-            kind: FaultKind::Crash,
-            broker: Some(BrokerRef::Id(1)),
-            restart_after,
-            ..FaultSpec::default()
-        })];
+        spec.faults = vec![fault(stop(1, Stop::Crash, restart_after))];
         let (recorder, summary) = simulate(&spec, 1);
         let fenced = recorder.when(1, BrokerChangeKind::Fenced);
         // The last ping was up to a third of a session before, and sessions end at ticks of 3 s.
@@ -740,16 +668,12 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
 
 #[test]
 fn a_leader_that_is_cut_off_from_zookeeper_cannot_expand_the_isr() {
-    let cut = |other, at_ms, length_ms| FaultSpec {
-        at: SimTime::from_millis(at_ms),
-        ..fault(FaultSpec {
-            kind: FaultKind::Partition,
-            from: vec![Node::Broker(1)],
-            to: vec![other],
-            both_ways: true,
-            length: ms(length_ms),
-            ..FaultSpec::default()
-        })
+    let cut = |other, at_ms, length_ms| {
+        named_fault(
+            "fault",
+            at_ms,
+            separate(vec![Node::Broker(1)], vec![other], true, ms(length_ms)),
+        )
     };
     let mut spec = six_partitions("kafka-2.6", 90);
     // Broker 2 leaves the ISR, and is back while the leader cannot reach ZooKeeper.
@@ -765,56 +689,18 @@ fn a_leader_that_is_cut_off_from_zookeeper_cannot_expand_the_isr() {
 
 #[test]
 fn with_zookeeper_every_fault_heals() {
-    let broker = BrokerRef::Id(1);
+    let broker = 1;
     let restart_after = Some(ms(15_000));
     let unflushed = ms(500);
-    let cut_off = |from: Vec<Node>, to: Vec<Node>| FaultSpec {
-        kind: FaultKind::Partition,
-        from,
-        to,
-        both_ways: true,
-        length: ms(25_000),
-        ..FaultSpec::default()
-    };
+    let cut_off = |from: Vec<Node>, to: Vec<Node>| separate(from, to, true, ms(25_000));
     let others = [Node::Broker(2), Node::Broker(3)];
     let kinds = [
-        FaultSpec {
-            kind: FaultKind::Pause,
-            broker: Some(broker),
-            length: ms(2_000),
-            ..FaultSpec::default()
-        },
-        FaultSpec {
-            kind: FaultKind::Pause,
-            broker: Some(broker),
-            length: ms(30_000),
-            ..FaultSpec::default()
-        },
-        FaultSpec {
-            kind: FaultKind::Crash,
-            broker: Some(broker),
-            restart_after: Some(ms(0)),
-            ..FaultSpec::default()
-        },
-        FaultSpec {
-            kind: FaultKind::PowerLoss,
-            broker: Some(broker),
-            restart_after,
-            unflushed,
-            ..FaultSpec::default()
-        },
-        FaultSpec {
-            kind: FaultKind::DiskLoss,
-            broker: Some(broker),
-            restart_after,
-            ..FaultSpec::default()
-        },
-        FaultSpec {
-            kind: FaultKind::Shutdown,
-            broker: Some(broker),
-            restart_after,
-            ..FaultSpec::default()
-        },
+        Effect::Brokers(broker.into(), BrokerFault::Pause(ms(2_000))),
+        Effect::Brokers(broker.into(), BrokerFault::Pause(ms(30_000))),
+        stop(broker, Stop::Crash, Some(ms(0))),
+        stop(broker, Stop::PowerLoss(unflushed), restart_after),
+        stop(broker, Stop::DiskLoss, restart_after),
+        stop(broker, Stop::Shutdown, restart_after),
         cut_off(
             vec![Node::Broker(1)],
             others.iter().cloned().chain([Node::Controller]).collect(),
@@ -853,22 +739,12 @@ fn with_zookeeper_sessions_end_without_a_controller_and_the_next_one_acts_on_it(
         (true, 4_000, 37_000),
     ] {
         let mut spec = six_partitions("kafka-1.0", 450);
-        let crash = FaultSpec {
-            kind: FaultKind::Crash,
-            broker: Some(BrokerRef::Id(1)),
-            restart_after: Some(ms(60_000)),
-            ..FaultSpec::default()
-        };
-        let controller = FaultSpec {
-            name: "controller".into(),
-            at: at_ms(33_000),
-            ..fault(FaultSpec {
-                kind: FaultKind::ControllerFailover,
-                pauses,
-                length: ms(length),
-                ..FaultSpec::default()
-            })
-        };
+        let crash = stop(1, Stop::Crash, Some(ms(60_000)));
+        let controller = named_fault(
+            "controller",
+            33_000,
+            controller_failover(pauses, ms(length)),
+        );
         spec.faults = vec![fault(crash), controller];
         let (recorder, summary) = simulate(&spec, 1);
         let fenced = recorder.when(1, BrokerChangeKind::Fenced);
@@ -892,15 +768,12 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
     ] {
         let mut spec = six_partitions(profile, 200);
         spec.replication.min_insync_replicas = 1;
-        let crash = |broker: i32, at, restart| FaultSpec {
-            name: format!("{broker}"),
-            at: at_ms(at),
-            ..fault(FaultSpec {
-                kind: FaultKind::Crash,
-                broker: Some(broker.into()),
-                restart_after: Some(ms(restart)),
-                ..FaultSpec::default()
-            })
+        let crash = |broker: i32, at, restart| {
+            named_fault(
+                &format!("{broker}"),
+                at,
+                stop(broker, Stop::Crash, Some(ms(restart))),
+            )
         };
         // Broker 1 leads alone, dies, and returns after the others.
         spec.faults = vec![
@@ -926,12 +799,7 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
 #[test]
 fn a_clone_continues_like_the_original() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultSpec {
-        kind: FaultKind::Crash,
-        broker: Some(BrokerRef::Id(1)),
-        restart_after: Some(ms(20_000)),
-        ..FaultSpec::default()
-    })];
+    spec.faults = vec![fault(stop(1, Stop::Crash, Some(ms(20_000))))];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let mut first = Recorder::default();
     let stopped = cluster.run(&RunOptions::default(), &mut first, &mut |now| {
@@ -953,14 +821,7 @@ fn cut(one: i32, other: i32) -> FaultSpec {
     let [from, to] = [one, other].map(|id| vec![Node::Broker(id)]);
     FaultSpec {
         name: "cut".into(),
-        ..fault(FaultSpec {
-            kind: FaultKind::Partition,
-            from,
-            to,
-            both_ways: true,
-            length: ms(5_000),
-            ..FaultSpec::default()
-        })
+        ..fault(separate(from, to, true, ms(5_000)))
     }
 }
 
@@ -999,18 +860,7 @@ fn a_new_fetcher_does_not_cross_a_network_partition() {
     let mut spec = six_partitions("kafka-3.9", 40);
     spec.topics[0].partitions.truncate(1);
     spec.producers.truncate(1);
-    let election = fault(FaultSpec {
-        kind: FaultKind::Election,
-        broker: Some(BrokerRef::Id(2)),
-        ..FaultSpec::default()
-    });
-    spec.faults = vec![
-        cut(2, 3),
-        FaultSpec {
-            at: at_ms(31_000),
-            ..election
-        },
-    ];
+    spec.faults = vec![cut(2, 3), named_fault("election", 31_000, elect(2))];
     let (recorder, _) = simulate(&spec, 1);
     assert!(
         (3_900..4_200).contains(&recorder.gap(&[0])),
@@ -1022,21 +872,13 @@ fn a_new_fetcher_does_not_cross_a_network_partition() {
 #[test]
 fn a_power_loss_drops_records_after_a_crash_but_not_after_a_shutdown() {
     // Of the unflushed 22 s, the broker ran for 2 s, with a record each 20 ms.
-    for (kind, expected) in [(FaultKind::Crash, 6), (FaultKind::Shutdown, 0)] {
+    for (how, expected) in [(Stop::Crash, 6), (Stop::Shutdown, 0)] {
         let mut spec = six_partitions("kafka-3.9", 90);
-        let stop = fault(FaultSpec {
-            kind,
-            broker: Some(BrokerRef::Id(1)),
-            ..FaultSpec::default()
-        });
-        let power_loss = FaultSpec {
-            name: "power".into(),
-            kind: FaultKind::PowerLoss,
-            at: stop.at + ms(20_000),
-            unflushed: ms(22_000),
-            ..stop.clone()
-        };
-        spec.faults = vec![stop, power_loss];
+        let power_loss = stop(1, Stop::PowerLoss(ms(22_000)), None);
+        spec.faults = vec![
+            fault(stop(1, how, None)),
+            named_fault("power", 50_000, power_loss),
+        ];
         let cuts = simulate(&spec, 1).0.truncated;
         assert_eq!(
             cuts.iter().filter(|it| it.from - it.to >= 100).count(),

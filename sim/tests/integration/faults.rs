@@ -7,19 +7,12 @@ use isrlab_sim::spec::*;
 
 use crate::common::*;
 
-fn fault(effect: FaultSpec, at: u64) -> FaultSpec {
+fn fault(effect: Effect, at: u64) -> FaultSpec {
     named_fault("fault", at, effect)
 }
 
 fn election(leader: i32, at: u64) -> FaultSpec {
-    fault(
-        FaultSpec {
-            kind: FaultKind::Election,
-            broker: Some(BrokerRef::Id(leader)),
-            ..FaultSpec::default()
-        },
-        at,
-    )
+    fault(elect(leader), at)
 }
 
 #[test]
@@ -74,12 +67,10 @@ fn overlapping_pauses_merge() {
 #[test]
 fn the_start_of_a_fault_depends_on_the_seed() {
     let mut spec = one_partition("post-4485", 2, 60_000);
-    let every = Some(ms(10_000));
-    spec.faults = vec![FaultSpec {
-        spread: ms(4_000),
-        every,
-        ..pause(1, 1_000, 1_000)
-    }];
+    let mut fault = pause(1, 1_000, 1_000);
+    fault.schedule.spread = ms(4_000);
+    fault.schedule.every = Some(ms(10_000));
+    spec.faults = vec![fault];
     let starts = |seed| {
         let (log, _) = run(&spec, seed, 10);
         // While the leader pauses, its log does not grow.
@@ -115,31 +106,17 @@ fn the_start_of_a_fault_depends_on_the_seed() {
 #[test]
 fn a_stalled_link_delivers_all_at_its_end() {
     let mut spec = one_partition("post-4485", 2, 30_000);
-    let link = FaultSpec {
-        client: Some(LinkEnd::Broker(2)),
-        ..FaultSpec::default()
-    };
+    let link = LinkSet::Connections(Some(LinkEnd::Broker(2)), None);
     spec.faults = vec![fault(
-        FaultSpec {
-            kind: FaultKind::LinkStall,
-            length: ms(18_000),
-            ..link
-        },
+        Effect::Links(link, Impairment::Stall, ms(18_000)),
         2_000,
     )];
     let (log, summary) = run(&spec, 1, 0);
     assert_eq!((log.shrinks, log.expands.len()), (vec![(2, 15_000)], 1));
     assert_eq!(summary.exercised.faults, [("fault".to_owned(), 1)]);
-    let nothing = FaultSpec {
-        client: Some(LinkEnd::Broker(1)),
-        ..FaultSpec::default()
-    };
+    let nothing = LinkSet::Connections(Some(LinkEnd::Broker(1)), None);
     spec.faults = vec![fault(
-        FaultSpec {
-            kind: FaultKind::LinkStall,
-            length: ms(18_000),
-            ..nothing
-        },
+        Effect::Links(nothing, Impairment::Stall, ms(18_000)),
         2_000,
     )];
     let (_, summary) = run(&spec, 1, 0);
@@ -153,18 +130,9 @@ fn a_stalled_link_delivers_all_at_its_end() {
 #[test]
 fn a_delayed_link_is_slower_for_a_while() {
     let mut spec = one_partition("post-4485", 1, 3_000);
-    let link = FaultSpec {
-        client: Some(LinkEnd::Client("p".into())),
-        broker: Some(1.into()),
-        ..FaultSpec::default()
-    };
+    let link = LinkSet::Connections(Some(LinkEnd::Client("p".into())), Some(1.into()));
     spec.faults = vec![fault(
-        FaultSpec {
-            kind: FaultKind::LinkDelay,
-            length: ms(1_000),
-            extra: ms(20),
-            ..link
-        },
+        Effect::Links(link, Impairment::Delay(ms(20)), ms(1_000)),
         1_000,
     )];
     let (log, summary) = run(&spec, 1, 0);
@@ -264,16 +232,8 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
 fn a_connection_made_while_a_link_is_slow_is_slow_too() {
     let slow = |from: u64| {
         let mut spec = one_partition("kafka-2.6", 2, 20_000);
-        let link = FaultSpec {
-            client: Some(LinkEnd::Broker(1)),
-            ..FaultSpec::default()
-        };
-        let delay = FaultSpec {
-            kind: FaultKind::LinkDelay,
-            length: ms(10_000),
-            extra: ms(400),
-            ..link
-        };
+        let link = LinkSet::Connections(Some(LinkEnd::Broker(1)), None);
+        let delay = Effect::Links(link, Impairment::Delay(ms(400)), ms(10_000));
         spec.faults = vec![
             election(2, 5_000),
             FaultSpec {
@@ -293,53 +253,25 @@ fn a_connection_made_while_a_link_is_slow_is_slow_too() {
 }
 
 #[test]
-fn each_kind_has_its_own_keywords_and_no_misspelt_ones() {
-    let schema = schemars::schema_for!(FaultKind).to_value();
-    let variants = schema["oneOf"].as_array().unwrap();
-    assert_eq!(variants.len(), FaultKind::all().len());
-    let known = ["x-requires", "x-allows", "x-clause", "x-symptom"];
-    for (kind, variant) in FaultKind::all().iter().zip(variants) {
-        assert_eq!(variant["const"], kind.name());
-        for keyword in variant.as_object().unwrap().keys() {
-            let is_known = !keyword.starts_with("x-") || known.contains(&keyword.as_str());
-            assert!(is_known, "{kind:?}: {keyword}");
-        }
-        let mut clause = kind.clause().unwrap_or_default().replace("{broker}", "");
-        if kind.accepts("partition") {
-            clause = clause.replace("{partition}", "");
-        }
-        assert!(!clause.contains('{'), "{kind:?}: {clause}");
-    }
-}
-
-#[test]
-fn a_fault_without_a_field_that_it_needs_is_refused() {
-    use FaultKind::*;
-    let error = |kind, broker: Option<i32>, length| {
+fn a_fault_without_its_target_or_with_a_zero_count_is_refused() {
+    let error = |effect| {
         let mut spec = one_partition("kafka-4.4", 2, 3_000);
-        let broker = broker.map(Into::into);
-        spec.faults = vec![FaultSpec {
-            kind,
-            broker,
-            ..pause(1, 1_000, length)
-        }];
-        isrlab_sim::Simulation::new(&spec, 1)
-            .err()
-            .map(|it| it.message)
+        spec.faults = vec![fault(effect, 1_000)];
+        spec.check().err().map(|it| it.message)
     };
-    for (kind, broker, length, expected) in [
-        (Crash, None, 0, "`broker`"),
-        (Crash, Some(9), 0, "does not exist"),
-        (Pause, Some(1), 0, "`length`"),
-        (LinkLoss, None, 5, "`one_in`"),
-        (LagTimeout, Some(1), 0, "does not exist"),
-        (Hold, None, 5, "`message`"),
-        (MirrorCrash, None, 0, "`mirror`"),
+    for effect in [
+        stop(9, Stop::Crash, None),
+        Effect::Brokers(Target::List(vec![]), BrokerFault::Heartbeat),
+        Effect::Brokers(1.into(), BrokerFault::LagTimeout(0)),
+        Effect::Partition((0, 1), PartitionAction::DeleteRecords),
+        Effect::Mirror(0, MirrorStop::Crash, ms(5)),
     ] {
         assert!(
-            error(kind, broker, length).unwrap().contains(expected),
-            "{kind:?}"
+            error(effect.clone()).unwrap().contains("does not exist"),
+            "{effect:?}"
         );
     }
-    assert_eq!(error(Crash, Some(1), 0), None);
+    let loss = Effect::Links(LinkSet::Connections(None, None), Impairment::Loss(0), ms(5));
+    assert!(error(loss).unwrap().contains("`one.in`"));
+    assert_eq!(error(stop(1, Stop::Crash, None)), None);
 }

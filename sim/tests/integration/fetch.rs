@@ -230,12 +230,7 @@ fn scripted_fetches_arrive_only_at_their_times() {
 fn a_follower_repeats_a_request_that_timed_out() {
     let mut spec = one_partition("kafka-3.9", 3, 90_000);
     spec.links.follower = round_trip(ms(200));
-    let crash = FaultSpec {
-        kind: FaultKind::Crash,
-        broker: Some(1.into()),
-        restart_after: Some(ms(20_000)),
-        ..FaultSpec::default()
-    };
+    let crash = stop(1, Stop::Crash, Some(ms(20_000)));
     spec.faults = vec![named_fault("crash", 5_000, crash)];
     let truncated_at = |spec: &ClusterSpec| {
         let samples = run(spec, 1, 10).0.samples;

@@ -45,14 +45,7 @@ fn cluster(profile: &str) -> ClusterSpec {
 }
 
 fn reassignment(at: u64, replicas: &[i32]) -> FaultSpec {
-    let effect = FaultSpec {
-        kind: FaultKind::Reassignment,
-        reassignment: Reassignment {
-            targets: [((0, 0), replicas.to_vec())].into(),
-            ..Default::default()
-        },
-        ..FaultSpec::default()
-    };
+    let effect = reassign(replicas.to_vec());
     named_fault(&format!("to {replicas:?}"), at, effect)
 }
 
@@ -109,19 +102,12 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
         ("kafka-3.9", vec![1, 4]),
     ] {
         let mut spec = cluster(profile);
-        let link = FaultSpec {
-            client: Some(LinkEnd::Broker(3)),
-            ..FaultSpec::default()
-        };
+        let link = LinkSet::Connections(Some(LinkEnd::Broker(3)), None);
         spec.faults = vec![
             named_fault(
                 "stalled",
                 10_000,
-                FaultSpec {
-                    kind: FaultKind::LinkStall,
-                    length: ms(30_000),
-                    ..link
-                },
+                Effect::Links(link, Impairment::Stall, ms(30_000)),
             ),
             reassignment(20_000, &[1, 3]),
             reassignment(30_000, &[1, 4]),
@@ -146,14 +132,12 @@ fn a_removed_replica_returns_to_the_isr_only_with_kafka_1097() {
     for (defects, returns) in [(&[][..], false), (&[Defect::Kafka1097][..], true)] {
         let mut spec = cluster("kafka-0.8.2");
         spec.profile = spec.profile.with_defects(defects, &[]);
-        let late_metadata = FaultSpec {
-            kind: FaultKind::Partition,
-            from: vec![Node::Controller],
-            to: vec![Node::Broker(2)],
-            both_ways: false,
-            length: ms(2_000),
-            ..FaultSpec::default()
-        };
+        let late_metadata = separate(
+            vec![Node::Controller],
+            vec![Node::Broker(2)],
+            false,
+            ms(2_000),
+        );
         spec.faults = vec![
             reassignment(20_000, &[1, 3]),
             named_fault("late news", 20_000, late_metadata),
@@ -186,20 +170,15 @@ fn partitions_move_while_brokers_fail() {
         for seed in 0..20 {
             let mut spec = cluster(profile);
             let crash = |broker: i32| {
-                let effect = FaultSpec {
-                    kind: FaultKind::Crash,
-                    broker: Some(broker.into()),
-                    restart_after: Some(ms(7_000)),
-                    ..FaultSpec::default()
-                };
-                FaultSpec {
-                    spread: ms(20_000),
-                    ..named_fault(&format!("{broker}"), 10_000, effect)
-                }
+                let effect = stop(broker, Stop::Crash, Some(ms(7_000)));
+                let mut fault = named_fault(&format!("{broker}"), 10_000, effect);
+                fault.schedule.spread = ms(20_000);
+                fault
             };
-            let moved = [[3, 4], [5, 1], [2, 3]].map(|replicas| FaultSpec {
-                spread: ms(5_000),
-                ..reassignment(10_000 + 5_000 * replicas[0] as u64, &replicas)
+            let moved = [[3, 4], [5, 1], [2, 3]].map(|replicas| {
+                let mut fault = reassignment(10_000 + 5_000 * replicas[0] as u64, &replicas);
+                fault.schedule.spread = ms(5_000);
+                fault
             });
             spec.faults = moved.into_iter().chain((1..=5).map(crash)).collect();
             let (_, summary) = simulate(&spec, seed);

@@ -7,10 +7,10 @@ use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
 use isrlab_sim::spec::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec};
+use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, LinkEnd, LinkSet, LinkSpec};
 use isrlab_sim::summary::RunSummary;
 
-use crate::common::{count_of, every_ms, ms, named_fault, observe, one_partition};
+use crate::common::{count_of, elect, every_ms, ms, named_fault, observe, one_partition};
 
 const START: i64 = 1_600_000_000_000;
 
@@ -191,15 +191,7 @@ fn leader_moves_at(move_ms: u64) -> ClusterSpec {
     spec.brokers[0].clock = clock_ms(40);
     spec.brokers[1].clock = clock_ms(-20);
     spec.topics[0].timestamps = Some(appending());
-    spec.faults.push(named_fault(
-        "move",
-        move_ms,
-        FaultSpec {
-            kind: FaultKind::Election,
-            broker: Some(BrokerRef::Id(2)),
-            ..FaultSpec::default()
-        },
-    ));
+    spec.faults.push(named_fault("move", move_ms, elect(2)));
     spec
 }
 
@@ -244,12 +236,11 @@ fn lost_responses(max_in_flight: u32) -> ClusterSpec {
     spec.faults.push(named_fault(
         "stall",
         1_000,
-        FaultSpec {
-            kind: FaultKind::LinkStall,
-            client: Some(LinkEnd::Client("p".into())),
-            length: SimDuration::from_secs(2),
-            ..FaultSpec::default()
-        },
+        Effect::Links(
+            LinkSet::Connections(Some(LinkEnd::Client("p".into())), None),
+            Impairment::Stall,
+            SimDuration::from_secs(2),
+        ),
     ));
     spec
 }

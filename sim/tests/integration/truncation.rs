@@ -56,19 +56,14 @@ fn cluster(replicas: i32, seconds: u64) -> ClusterSpec {
     spec
 }
 
-fn fault(at: u64, effect: FaultSpec) -> FaultSpec {
+fn fault(at: u64, effect: Effect) -> FaultSpec {
     named_fault(&format!("at {at}"), at, effect)
 }
 
 fn crash(broker: i32, at: u64, back: Option<u64>) -> FaultSpec {
     fault(
         at,
-        FaultSpec {
-            kind: FaultKind::Crash,
-            broker: Some(broker.into()),
-            restart_after: back.map(|back| ms(back - at)),
-            ..FaultSpec::default()
-        },
+        stop(broker, Stop::Crash, back.map(|back| ms(back - at))),
     )
 }
 
@@ -78,14 +73,7 @@ fn kafka_1211_a_follower_truncates_committed_records_and_is_elected() {
     // Followers learn with the next record that the latest one is committed.
     spec.producers[0].arrivals = every_ms(5, 100);
     spec.faults = vec![
-        fault(
-            20_000,
-            FaultSpec {
-                kind: FaultKind::Election,
-                broker: Some(BrokerRef::Id(2)),
-                ..FaultSpec::default()
-            },
-        ),
+        fault(20_000, elect(2)),
         crash(1, 20_005, None),
         crash(2, 20_005, None),
     ];
@@ -114,16 +102,7 @@ fn kafka_1211_two_quick_elections_are_enough() {
     let mut spec = one_partition("kafka-0.10.2", 3, 10_000);
     spec.producers[0].settings.acks = Acks::All;
     spec.faults = [(4_012, 3), (4_013, 2)]
-        .map(|(at, leader)| {
-            fault(
-                at,
-                FaultSpec {
-                    kind: FaultKind::Election,
-                    broker: Some(BrokerRef::Id(leader)),
-                    ..FaultSpec::default()
-                },
-            )
-        })
+        .map(|(at, leader)| fault(at, elect(leader)))
         .into();
     assert_eq!(
         simulate(&spec, &[]).0.losses,
@@ -188,14 +167,7 @@ fn kafka_3410_a_broker_halts_instead_of_truncating() {
         until: Some(at_ms(20_000)),
     };
     spec.faults = vec![
-        fault(
-            20_000,
-            FaultSpec {
-                kind: FaultKind::Election,
-                broker: Some(BrokerRef::Id(2)),
-                ..FaultSpec::default()
-            },
-        ),
+        fault(20_000, elect(2)),
         pause(1, 20_005, 15_000),
         crash(2, 20_005, None),
     ];
@@ -212,14 +184,7 @@ fn kafka_3410_a_broker_halts_instead_of_truncating() {
 fn a_leader_that_wakes_after_its_successor_has_lost_nothing() {
     let mut spec = cluster(3, 60);
     spec.faults = vec![
-        fault(
-            20_000,
-            FaultSpec {
-                kind: FaultKind::Election,
-                broker: Some(BrokerRef::Id(2)),
-                ..FaultSpec::default()
-            },
-        ),
+        fault(20_000, elect(2)),
         pause(1, 20_005, 15_000),
         crash(2, 20_005, None),
     ];

@@ -93,10 +93,7 @@ fn three_replicas_and_one_that_holds_the_high_watermark() {
         seconds: 70,
         round_trips_ms: &[25, 3],
         arrivals: steady(),
-        pauses: vec![FaultSpec {
-            every: Some(SimDuration::from_secs(5)),
-            ..pause(3, 5_000, 4_000)
-        }],
+        pauses: vec![repeated(pause(3, 5_000, 4_000), 5_000)],
     };
     let (old, _) = run_case(&case("pre-4485"));
     assert_eq!(old.shrinks, seconds(2, &[20, 30, 40, 50, 60, 70]));

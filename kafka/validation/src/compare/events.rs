@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_sim::spec::{ClusterSpec, FaultKind};
+use isrlab_sim::spec::ClusterSpec;
 use serde_json::Value;
 
 use super::list;
@@ -129,11 +129,7 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
     set("election_first_ms", times.elections.first().copied().into());
     set("election_epoch_max", epoch_max.into());
     // The events do not show which replicas are being added, and those do not count.
-    if spec
-        .faults
-        .iter()
-        .all(|it| it.kind != FaultKind::Reassignment)
-    {
+    if !spec.subject().has_reassignment {
         set("under_replicated_ms", under_replicated_ms.into());
     }
     if !spec.profile.controller.has_zookeeper() {

@@ -85,7 +85,7 @@ impl Prediction {
     /// Returns the last start or end of a fault until `at_ms`, or else the end of the warm-up.
     fn fault_before(&self, at_ms: f64) -> f64 {
         let times = self.spec.faults.iter().flat_map(|fault| {
-            let length = fault.restart_after.unwrap_or(fault.length);
+            let length = fault.effect.length();
             start_times(fault, &self.spec).flat_map(move |at| [at, at + length])
         });
         let earlier = times

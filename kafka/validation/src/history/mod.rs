@@ -20,7 +20,7 @@ use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker};
 use isrlab_sim::protocol::log::History;
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
-use isrlab_sim::spec::FaultKind;
+use isrlab_sim::spec::{Command, Effect, ManualElection};
 
 use crate::clients::{ClientEvent, ClientOutput};
 use crate::metadata::{LeaderStart, PartitionMetadata, PartitionState};
@@ -107,8 +107,8 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
 fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
     let mut events = Vec::new();
     for fault in &plan.spec.faults {
-        let time_ms = run.window.start + fault.at.as_millis() as i64;
-        let end = time_ms + fault.active_time().as_millis() as i64;
+        let time_ms = run.window.start + fault.schedule.at.as_millis() as i64;
+        let end = time_ms + fault.effect.active_time().as_millis() as i64;
         events.extend([
             (time_ms, Evidence::DisturbanceBegan.into()),
             (end, Evidence::DisturbanceEnded.into()),
@@ -120,8 +120,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
         .filter(|response| response.detail.is_empty())
     {
         let fault = &plan.spec.faults[accepted.number as usize];
-        if fault.kind == FaultKind::MinIsrChange {
-            let (topic, value) = (fault.partition.0, fault.min_insync_replicas);
+        if let Effect::Admin(Command::SetMinIsr(topic, value)) = fault.effect {
             let partitions = PartitionIndex::enumerate(&plan.partitions)
                 .filter(|(_, (other, _))| *other == topic);
             events.extend(partitions.map(|(partition, _)| {
@@ -521,9 +520,8 @@ impl<'a> PartitionHistory<'a> {
     fn is_unclean_election_requested(&self) -> bool {
         let partition = self.plan.partitions[self.partition.index()];
         self.plan.spec.faults.iter().any(|fault| {
-            let age_ms = self.now - self.run.window.start - fault.at.as_millis() as i64;
-            fault.kind == FaultKind::UncleanElection
-                && fault.partition == partition
+            let age_ms = self.now - self.run.window.start - fault.schedule.at.as_millis() as i64;
+            fault.effect == Effect::Admin(Command::Elect(partition, ManualElection::Unclean))
                 && (0..ELECTION_MS).contains(&age_ms)
         })
     }

@@ -8,7 +8,7 @@ use itertools::Itertools;
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, ms};
-use crate::run_log::{DURING_FAULT, Details, Episode, Impact, Incident};
+use crate::run_log::{Details, Episode, Impact, Incident, Reason};
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -153,16 +153,12 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
 }
 
 /// Joins the reasons, and consecutive faults as `during fault a, b`.
-fn reasons(reasons: &[String]) -> String {
-    let merged =
-        reasons
-            .iter()
-            .cloned()
-            .coalesce(|text, next| match next.strip_prefix(DURING_FAULT) {
-                Some(name) if text.starts_with(DURING_FAULT) => Ok(format!("{text}, {name}")),
-                _ => Err((text, next)),
-            });
-    merged.collect_vec().join(", ")
+fn reasons(reasons: &[Reason]) -> String {
+    let text = |index: usize| match &reasons[..=index] {
+        [.., Reason::DuringFault(_), Reason::DuringFault(name)] => name.clone(),
+        _ => reasons[index].to_string(),
+    };
+    (0..reasons.len()).map(text).join(", ")
 }
 
 /// Returns `orders-0, orders-3`, or `orders-0 and 166 more`.

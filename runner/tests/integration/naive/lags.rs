@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Evidence, Interest, Observer, PartitionIndex, RecordEvent};
 use isrlab_sim::protocol::{Offset, TermId};
-use isrlab_sim::spec::{ClusterSpec, FaultKind};
+use isrlab_sim::spec::{ClusterSpec, Effect, PartitionAction};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
@@ -63,7 +63,7 @@ impl Partition {
 pub(crate) struct NaiveLags {
     partitions: Vec<Partition>,
     terms: Vec<TermId>,
-    faults: Vec<FaultKind>,
+    faults: Vec<Effect>,
     has_reassignment: bool,
     end_of_load: SimTime,
     follower_max: Offset,
@@ -85,7 +85,7 @@ impl NaiveLags {
         NaiveLags {
             partitions,
             terms: Vec::new(),
-            faults: spec.faults.iter().map(|it| it.kind).collect(),
+            faults: spec.faults.iter().map(|it| it.effect.clone()).collect(),
             has_reassignment: false,
             end_of_load: spec.end_of_load(),
             follower_max: 0,
@@ -191,7 +191,10 @@ impl NaiveLags {
                 replicas.retain(|it| !removed.contains(it));
             }
             &Change::FaultStarted { fault, .. }
-                if self.faults[fault] == FaultKind::DeleteRecords =>
+                if matches!(
+                    self.faults[fault],
+                    Effect::Partition(_, PartitionAction::DeleteRecords)
+                ) =>
             {
                 for it in &mut self.partitions {
                     it.deleted = it

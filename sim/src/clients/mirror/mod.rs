@@ -20,7 +20,7 @@ use crate::protocol::controller::BrokerId;
 use crate::protocol::mirror::{LagRule, Reading};
 use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, ProduceError};
-use crate::spec::{ClusterSpec, FaultKind, MirrorSpec, Node};
+use crate::spec::{ClusterSpec, Effect, MirrorSpec, MirrorStop, Node};
 
 /// The longest wait of a stopping task for its records in flight: `offset.flush.timeout.ms` and
 /// `task.shutdown.graceful.timeout.ms`.
@@ -144,7 +144,10 @@ impl MirrorTask {
                 phase: Phase::Sleeping,
                 generation: 0,
                 faults: 0,
-                may_restart: cluster.faults.iter().any(|it| it.mirror == Some(mirror)),
+                may_restart: cluster
+                    .faults
+                    .iter()
+                    .any(|it| matches!(it.effect, Effect::Mirror(index, ..) if index == mirror)),
                 starts_at_end: client.mirror_starts_at_end(),
                 cycle,
             };
@@ -355,12 +358,12 @@ impl MirrorTask {
     ///
     /// A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for the records in
     /// flight, and then flushes. Any other stop is immediate and does not flush.
-    pub(crate) fn start_fault(&mut self, kind: FaultKind, clients: &mut MirrorClients<'_>) -> bool {
+    pub(crate) fn start_fault(&mut self, how: MirrorStop, clients: &mut MirrorClients<'_>) -> bool {
         self.faults += 1;
-        match (kind, self.phase) {
+        match (how, self.phase) {
             (_, Phase::Stopped) => return false,
-            (FaultKind::MirrorRestart, Phase::Stopping) => {}
-            (FaultKind::MirrorRestart, _) if self.is_running() => {
+            (MirrorStop::Graceful, Phase::Stopping) => {}
+            (MirrorStop::Graceful, _) if self.is_running() => {
                 self.phase = Phase::Stopping;
                 self.set_timer(clients.now() + STOP_TIMEOUT, TaskStep::StopTimeout);
                 self.run_callbacks(clients);

@@ -1,7 +1,7 @@
 //! Faults of writes to the share coordinator.
 
 use crate::engine::SimDuration;
-use crate::spec::FaultKind;
+use crate::spec::WriteFault;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WriteOutcome {
@@ -13,13 +13,12 @@ pub(crate) enum WriteOutcome {
 /// The faults that are active at the same time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WriteFaults {
-    /// The kind of each, and the time that it adds to a write.
-    active: Vec<(FaultKind, SimDuration)>,
+    active: Vec<WriteFault>,
 }
 
 impl WriteFaults {
     /// Starts or ends a fault.
-    pub(crate) fn set(&mut self, fault: (FaultKind, SimDuration), is_active: bool) {
+    pub(crate) fn set(&mut self, fault: WriteFault, is_active: bool) {
         if is_active {
             self.active.push(fault);
         } else if let Some(at) = self.active.iter().position(|active| *active == fault) {
@@ -30,10 +29,9 @@ impl WriteFaults {
     /// Returns the outcome of a write that is sent now. A lost write takes precedence over a lost
     /// response.
     pub(crate) fn outcome(&self) -> WriteOutcome {
-        let has = |kind| self.active.iter().any(|fault| fault.0 == kind);
         match (
-            has(FaultKind::ShareWriteFails),
-            has(FaultKind::ShareWriteResponseLost),
+            self.active.contains(&WriteFault::Fails),
+            self.active.contains(&WriteFault::ResponseLost),
         ) {
             (true, _) => WriteOutcome::Lost,
             (false, true) => WriteOutcome::ResponseLost,
@@ -43,7 +41,11 @@ impl WriteFaults {
 
     /// Returns the extra latency of a write that is sent now.
     pub(crate) fn extra(&self) -> SimDuration {
-        self.active.iter().map(|&(_, extra)| extra).sum()
+        let extra = |fault: &WriteFault| match *fault {
+            WriteFault::Late(extra) => extra,
+            WriteFault::Fails | WriteFault::ResponseLost => SimDuration::ZERO,
+        };
+        self.active.iter().map(extra).sum()
     }
 }
 
@@ -54,9 +56,8 @@ mod tests {
     #[test]
     fn faults_add_up_and_end_one_by_one() {
         let mut faults = WriteFaults::default();
-        let fails = (FaultKind::ShareWriteFails, SimDuration::ZERO);
-        let lost = (FaultKind::ShareWriteResponseLost, SimDuration::ZERO);
-        let late = (FaultKind::ShareWriteLate, SimDuration::from_millis(3));
+        let (fails, lost) = (WriteFault::Fails, WriteFault::ResponseLost);
+        let late = WriteFault::Late(SimDuration::from_millis(3));
         for fault in [lost, late, late, fails] {
             faults.set(fault, true);
         }

@@ -22,8 +22,8 @@ use crate::event::SentMessage;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 use crate::spec::{
-    BrokerSpec, ClientHost, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec, LinksSpec, Node,
-    RackLink, ReplicationSettings, ShareGroupSpec,
+    BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkEnd, LinkSet, LinkSpec, LinksSpec, Node,
+    RackLink, ReplicationSettings, ShareGroupSpec, Target,
 };
 
 const REQUESTS: usize = 0;
@@ -104,10 +104,18 @@ struct Client {
 /// One occurrence of a network fault.
 #[derive(Clone, Debug)]
 struct ActiveFault {
-    spec: FaultSpec,
+    name: String,
+    links: LinkSet,
+    how: Impairment,
     end: SimTime,
     /// It affected a link when it started.
     had_links: bool,
+}
+
+impl ActiveFault {
+    fn affects(&self, ends: &[Node; 2]) -> bool {
+        self.links.directions(ends.each_ref()).contains(&true)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -371,14 +379,8 @@ impl Network {
             };
             self.add_client_link(&client, leader).script = script.map(VecDeque::from);
             for fault in &self.faults {
-                let is_counted = |part: &ActiveFault| {
-                    part.had_links && part.end == fault.end && part.spec.name == fault.spec.name
-                };
-                if affects(&fault.spec, &self.links[connection].ends) != [false; 2]
-                    && !self.faults.iter().any(is_counted)
-                {
-                    self.late_faults
-                        .insert((fault.spec.name.clone(), fault.end));
+                if !fault.had_links && fault.affects(&self.links[connection].ends) {
+                    self.late_faults.insert((fault.name.clone(), fault.end));
                 }
                 self.links[connection].apply_fault(fault, &self.streams);
             }
@@ -517,18 +519,22 @@ impl Network {
     }
 
     /// Applies a fault until `end`. Returns whether it affects any link.
-    pub(crate) fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
-        let links: Vec<_> = self
-            .links
-            .iter_mut()
-            .filter(|link| affects(spec, &link.ends) != [false; 2])
-            .collect();
+    pub(crate) fn start_fault(
+        &mut self,
+        name: &str,
+        links: &LinkSet,
+        how: Impairment,
+        end: SimTime,
+    ) -> bool {
         let fault = self.faults.push_mut(ActiveFault {
-            spec: spec.clone(),
+            name: name.to_owned(),
+            links: links.clone(),
+            how,
             end,
-            had_links: !links.is_empty(),
+            had_links: false,
         });
-        for link in links {
+        for link in &mut self.links {
+            fault.had_links |= fault.affects(&link.ends);
             link.apply_fault(fault, &self.streams);
         }
         fault.had_links
@@ -540,39 +546,32 @@ impl Network {
         names.filter(|name| *name == fault).count() as u64
     }
 
-    pub(crate) fn end_fault(&mut self, spec: &FaultSpec) {
-        let index = self
-            .faults
-            .iter()
-            .position(|fault| fault.spec.name == spec.name)
-            .expect("the fault has started");
-        self.faults.remove(index);
-        for link in self
-            .links
-            .iter_mut()
-            .filter(|link| affects(spec, &link.ends)[REQUESTS])
-        {
-            for direction in &mut link.directions {
-                match spec.kind {
-                    FaultKind::LinkDelay => direction.delay -= spec.extra,
-                    FaultKind::LinkLoss => direction.losses.retain(|loss| loss.fault != spec.name),
-                    _ => {}
+    pub(crate) fn end_fault(&mut self, name: &str) {
+        let index = self.faults.iter().position(|fault| fault.name == name);
+        let fault = self.faults.remove(index.expect("the fault has started"));
+        for link in &mut self.links {
+            for index in link.directions_in(&fault.links) {
+                let direction = &mut link.directions[index];
+                match fault.how {
+                    Impairment::Stall => {}
+                    Impairment::Delay(extra) => direction.delay -= extra,
+                    Impairment::Loss(_) => direction.losses.retain(|loss| loss.fault != name),
                 }
             }
         }
     }
 
-    /// Whether a fault of one of the `kinds` affects the link between two nodes.
-    fn is_stalled(&self, ends: &[Node; 2], kinds: &[FaultKind]) -> bool {
-        self.faults.iter().any(|fault| {
-            kinds.contains(&fault.spec.kind) && affects(&fault.spec, ends) != [false; 2]
-        })
+    /// Returns the faults that stall the link between two nodes.
+    fn stalls(&self, ends: &[Node; 2]) -> impl Iterator<Item = &ActiveFault> {
+        self.faults
+            .iter()
+            .filter(|it| it.how == Impairment::Stall && it.affects(ends))
     }
 
     /// Whether messages pass in both directions between a node and a broker.
     pub(crate) fn reaches(&self, from: Node, broker: BrokerId) -> bool {
         let ends = [from, Node::Broker(self.brokers[broker].id)];
-        !self.is_stalled(&ends, &[FaultKind::Partition, FaultKind::LinkStall])
+        self.stalls(&ends).next().is_none()
     }
 
     pub(crate) fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
@@ -583,7 +582,8 @@ impl Network {
     pub(crate) fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
         let is_separated = |producer| {
             let link = &self.links[self.first_link(producer).index() + broker.index()];
-            self.is_stalled(&link.ends, &[FaultKind::Partition])
+            self.stalls(&link.ends)
+                .any(|it| matches!(it.links, LinkSet::Between { .. }))
         };
         producers > 0 && (0..producers).all(is_separated)
     }
@@ -598,48 +598,36 @@ impl Link {
 
     /// Applies a fault to this link. Its random draws do not depend on other links.
     fn apply_fault(&mut self, fault: &ActiveFault, streams: &Streams) {
-        let affected = affects(&fault.spec, &self.ends);
-        for (direction_index, direction) in self
-            .directions
-            .iter_mut()
-            .enumerate()
-            .filter(|&(direction_index, _)| affected[direction_index])
-        {
-            match fault.spec.kind {
-                FaultKind::LinkDelay => direction.add_delay(fault.spec.extra, fault.end),
-                FaultKind::LinkLoss => {
+        for index in self.directions_in(&fault.links) {
+            let direction = &mut self.directions[index];
+            match fault.how {
+                Impairment::Stall => {
+                    direction.stalled_until = direction.stalled_until.max(fault.end)
+                }
+                Impairment::Delay(extra) => direction.add_delay(extra, fault.end),
+                Impairment::Loss(one_in) => {
                     let (client, server) = (&self.actor, &self.ends[1]);
-                    let purpose =
-                        format!("lost messages {direction_index} of {client} at {server}");
-                    let stream = streams.stream(&fault.spec.name, &purpose);
+                    let actor = match (&fault.links, server) {
+                        (LinkSet::Connections(_, Some(Target::List(_))), Node::Broker(id)) => {
+                            format!("{} {id}", fault.name)
+                        }
+                        _ => fault.name.clone(),
+                    };
+                    let purpose = format!("lost messages {index} of {client} at {server}");
                     direction.losses.push(Loss {
-                        fault: fault.spec.name.clone(),
-                        one_in: fault.spec.one_in,
-                        stream,
+                        fault: fault.name.clone(),
+                        one_in,
+                        stream: streams.stream(&actor, &purpose),
                     });
                 }
-                _ => direction.stalled_until = direction.stalled_until.max(fault.end),
             }
         }
     }
-}
 
-/// Returns whether a network fault affects each direction of a link, as `[requests, responses]`.
-fn affects(fault: &FaultSpec, [client, server]: &[Node; 2]) -> [bool; 2] {
-    if fault.kind == FaultKind::Partition {
-        let crosses = |from, to| fault.from.contains(from) && fault.to.contains(to);
-        let (forwards, backwards) = (crosses(client, server), crosses(server, client));
-        return [
-            forwards || (fault.both_ways && backwards),
-            backwards || (fault.both_ways && forwards),
-        ];
+    fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
+        let included = links.directions(self.ends.each_ref());
+        [REQUESTS, RESPONSES]
+            .into_iter()
+            .filter(move |&it| included[it])
     }
-    let is_client = match (&fault.client, client) {
-        (Some(LinkEnd::Broker(wanted)), Node::Broker(actual)) => wanted == actual,
-        (Some(LinkEnd::Client(wanted)), Node::Client(actual)) => wanted == actual,
-        (wanted, _) => wanted.is_none(),
-    };
-    let is_server =
-        matches!(*server, Node::Broker(id) if fault.broker_id().is_none_or(|wanted| wanted == id));
-    [is_client && is_server; 2]
 }

@@ -13,7 +13,7 @@ use crate::event::{Event, Observer, Resource, ResourceUsage};
 use crate::protocol::Acks;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation};
-use crate::spec::{ClusterSpec, FaultKind, Node};
+use crate::spec::{ClusterSpec, Device, Node};
 
 /// The longest time until the next wake-up. One that an earlier flow supersedes stays in the event
 /// queue until its time, so this bounds their number.
@@ -57,10 +57,10 @@ pub(super) struct Transfers {
 impl Transfers {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
         let mut flows = Flows::new();
-        let [slow_card, slow_disk] = [FaultKind::SlowNetwork, FaultKind::SlowDisk].map(|kind| {
+        let [slow_card, slow_disk] = [Device::Card, Device::Disk].map(|device| {
             spec.faults
                 .iter()
-                .any(|it| it.kind == kind && it.limit.is_some())
+                .any(|it| it.effect.device() == Some(device))
         });
         let mut add = |resource, limit: Option<u64>, may_degrade| {
             (limit.is_some() || may_degrade).then(|| flows.add_resource(resource, limit))
@@ -185,11 +185,11 @@ impl Network {
     }
 
     /// Starts or ends a fault that limits a disk or a card to `limit` bytes per second. Call [`Self::advance`] next.
-    pub(crate) fn degrade(&mut self, broker: BrokerId, kind: FaultKind, limit: u64, applies: bool) {
+    pub(crate) fn degrade(&mut self, broker: BrokerId, device: Device, limit: u64, applies: bool) {
         let Transfers { brokers, flows, .. } = &mut self.transfers;
-        let resources = match kind {
-            FaultKind::SlowDisk => [brokers[broker].disk, None],
-            _ => [brokers[broker].inbound, brokers[broker].outbound],
+        let resources = match device {
+            Device::Disk => [brokers[broker].disk, None],
+            Device::Card => [brokers[broker].inbound, brokers[broker].outbound],
         };
         for id in resources.into_iter().flatten() {
             flows.set_limit(id, limit, applies);

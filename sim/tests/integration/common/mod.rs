@@ -37,21 +37,52 @@ pub(crate) fn every_ms(first: u64, interval: u64) -> Arrivals {
 }
 
 /// A fault that happens once, at `at` milliseconds.
-pub(crate) fn named_fault(name: &str, at: u64, effect: FaultSpec) -> FaultSpec {
+pub(crate) fn named_fault(name: &str, at: u64, effect: Effect) -> FaultSpec {
     FaultSpec {
         name: name.into(),
-        at: at_ms(at),
-        ..effect
+        schedule: Schedule::once(at_ms(at)),
+        effect,
     }
 }
 
-pub(crate) fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
-    let effect = FaultSpec {
-        kind: FaultKind::Pause,
-        broker: Some(broker.into()),
-        length: ms(length),
-        ..FaultSpec::default()
+pub(crate) fn repeated(mut fault: FaultSpec, every_ms: u64) -> FaultSpec {
+    fault.schedule.every = Some(ms(every_ms));
+    fault
+}
+
+pub(crate) fn stop(broker: i32, how: Stop, restart_after: Option<SimDuration>) -> Effect {
+    Effect::Brokers(broker.into(), BrokerFault::Stop(how, restart_after))
+}
+
+/// Moves the leadership of the first partition.
+pub(crate) fn elect(broker: i32) -> Effect {
+    Effect::Admin(Command::PreferLeader((0, 0), broker))
+}
+
+/// Moves the first partition.
+pub(crate) fn reassign(replicas: Vec<i32>) -> Effect {
+    Effect::Admin(Command::Reassign(Reassignment {
+        targets: [((0, 0), replicas)].into(),
+        ..Default::default()
+    }))
+}
+
+pub(crate) fn separate(
+    from: Vec<Node>,
+    to: Vec<Node>,
+    both_ways: bool,
+    length: SimDuration,
+) -> Effect {
+    let links = LinkSet::Between {
+        from,
+        to,
+        both_ways,
     };
+    Effect::Links(links, Impairment::Stall, length)
+}
+
+pub(crate) fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
+    let effect = Effect::Brokers(broker.into(), BrokerFault::Pause(ms(length)));
     named_fault(&format!("pause of {broker}"), at, effect)
 }
 

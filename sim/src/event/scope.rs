@@ -1,0 +1,60 @@
+//! What a fault touches.
+
+use crate::protocol::controller::PartitionIndex;
+use crate::spec::Node;
+
+/// The part of the cluster that one occurrence of a fault affects directly. Roles are resolved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The controller, or a message of any broker.
+    Cluster,
+    /// Values of `broker.id`.
+    Brokers(Vec<i32>),
+    /// The messages between two groups of nodes.
+    Links {
+        /// The senders; `None` for all brokers and clients.
+        from: Option<Vec<Node>>,
+        /// The receivers; `None` for all brokers.
+        to: Option<Vec<Node>>,
+        /// Whether it includes the messages from `to` to `from`.
+        both_ways: bool,
+    },
+    /// These partitions, on whichever brokers they are.
+    Partitions(Vec<PartitionIndex>),
+    /// A mirror or a share group, with the partitions that it writes to.
+    Reader(Vec<PartitionIndex>),
+}
+
+impl Scope {
+    /// Whether the fault can explain the behaviour of the broker with this id.
+    pub fn affects_broker(&self, id: i32) -> bool {
+        // If the other side has brokers, the side with the controller is the healthy one.
+        let cuts_off = |side: &[Node], other: &[Node]| {
+            side.contains(&Node::Broker(id))
+                && !(side.contains(&Node::Controller)
+                    && other.iter().any(|it| matches!(it, Node::Broker(_))))
+        };
+        match self {
+            Scope::Cluster | Scope::Partitions(_) => true,
+            Scope::Brokers(ids) => ids.contains(&id),
+            Scope::Links { from, to, .. } => from.as_ref().is_none_or(|from| {
+                let to = to.as_deref().unwrap_or_default();
+                cuts_off(from, to) || cuts_off(to, from)
+            }),
+            Scope::Reader(_) => false,
+        }
+    }
+
+    /// Whether the fault can affect the writes to a partition. `replicas` are its broker ids.
+    pub fn affects_partition(&self, partition: PartitionIndex, replicas: &[i32]) -> bool {
+        let is_other = |node: &Node| matches!(node, Node::Broker(id) if !replicas.contains(id));
+        match self {
+            Scope::Cluster => true,
+            Scope::Brokers(ids) => ids.iter().any(|id| replicas.contains(id)),
+            Scope::Links { from, to, .. } => {
+                !from.iter().chain(to).any(|it| it.iter().all(is_other))
+            }
+            Scope::Partitions(all) | Scope::Reader(all) => all.contains(&partition),
+        }
+    }
+}
