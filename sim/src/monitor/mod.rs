@@ -10,7 +10,6 @@
 
 mod availability;
 mod catch_up;
-mod intact;
 mod invariants;
 mod lag;
 mod leader;
@@ -20,6 +19,7 @@ mod records;
 mod removal;
 mod retries;
 mod state;
+mod suspects;
 
 use invariants::InvariantChecker;
 use lag::Lags;

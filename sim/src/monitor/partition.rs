@@ -59,7 +59,7 @@ pub(super) struct PartitionRecord {
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
-    /// See [`super::intact`].
+    /// See [`super::suspects`].
     pub intact: ReplicaSet,
     /// Whether `intact` had a member when it was last reported.
     pub has_intact: bool,
