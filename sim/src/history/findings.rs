@@ -23,7 +23,7 @@ pub struct Findings {
     /// In order of time; one for each partition, property, cause and allowance.
     pub violations: Vec<Violation>,
     /// In order of time. Their records add up to [`RecordCounts::lost`].
-    pub losses: Vec<Loss>,
+    pub losses: Vec<LostRecords>,
     /// In order of time. Their records add up to [`RecordCounts::duplicated`].
     pub duplicates: Vec<Duplicate>,
     /// From `send` to the acknowledgement, for each record. Long waits of failed and pending records count too.
@@ -165,7 +165,7 @@ impl std::fmt::Display for Violation {
 
 /// Acknowledged records that are not in the final log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Loss {
+pub struct LostRecords {
     /// When the partition dropped them. A replaced leader can acknowledge records after this time.
     pub at: SimTime,
     /// Where the records were written.

@@ -3,8 +3,11 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use super::Contradiction;
 use crate::engine::{SimDuration, SimTime};
+
+/// The error for an event that contradicts earlier events.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Contradiction;
 
 /// Records that the application passed to the producer together.
 #[derive(Clone, Copy, Debug)]

@@ -27,6 +27,7 @@ pub(crate) use lag::Readers;
 use partition::{IsrUpdate, PartitionRecord};
 use records::{discard, records_of};
 use retries::Retries;
+use suspects::Suspects;
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
@@ -126,6 +127,7 @@ pub(crate) struct Monitor {
     /// The number of producers.
     producers: usize,
     partitions: Vec<PartitionRecord>,
+    suspects: Vec<Suspects>,
     retries: Retries,
     lags: Lags,
     backlog: catch_up::BacklogReadings,
@@ -173,6 +175,7 @@ impl Monitor {
             faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
+            suspects: partitions.iter().map(Suspects::new).collect(),
             partitions,
             retries: Retries::new(spec),
             lags: Lags::new(spec, config.partitions.len()),

@@ -2,22 +2,19 @@
 //!
 //! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
 
-use std::ops::Range;
-
 use super::availability::Obstacle;
 use super::membership::Membership;
 use super::removal::Progress;
 use super::{Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
-    Allowance, Cause, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
-    IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Span, Status,
+    Allowance, Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
+    LeaderChange, Observer, ReplicaSample, Sample, Status,
 };
 use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
-use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
+use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Config, REPLICAS_MAX, Replica, clock_ms};
-use crate::protocol::profile::Defect;
 use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 use crate::summary::RunSummary;
 
@@ -54,25 +51,9 @@ pub(super) struct PartitionRecord {
     pub min_isr: u32,
     /// The lowest `min.insync.replicas` of the controller and of the brokers that act as leader.
     lowest_min_isr: u32,
-    /// The controller has raised `min.insync.replicas` in this run.
-    has_raised_min_isr: bool,
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
-    /// See [`super::suspects`].
-    pub intact: ReplicaSet,
-    /// Whether `intact` had a member when it was last reported.
-    pub has_intact: bool,
-    /// The replicas whose brokers have not registered since an unclean stop.
-    pub unclean: ReplicaSet,
-    /// The members of `elr` that a reassignment has removed. They may be replicas again.
-    removed_elr: ReplicaSet,
-    /// The members that a change of `min.insync.replicas` took from `elr`, while the ISR is too small.
-    cleared_elr: ReplicaSet,
-    /// The replicas that `elr` lacks because partition 0 has too few replicas.
-    pub capped_elr: ReplicaSet,
-    /// By slot: the partition epochs of its latest stay in the ELR.
-    elr_epochs: [Range<i32>; REPLICAS_MAX],
     /// The replicas that a reassignment adds and removes.
     pub adding: ReplicaSet,
     pub removing: ReplicaSet,
@@ -124,7 +105,6 @@ impl PartitionRecord {
             lowest_min_isr: min_isr,
             replication_factor: state.replicas().len() as u32,
             isr: state.isr(),
-            intact: state.isr(),
             committed: state.high_watermark(),
             ..Self::default()
         };
@@ -133,16 +113,6 @@ impl PartitionRecord {
             record.behind_since[0] = SimTime::ZERO;
         }
         record
-    }
-
-    /// Whether a change to `replicas` completes a reassignment, and reduces the replicas that can be
-    /// elected to fewer than `min.insync.replicas`. `eligible` holds the new ISR and ELR.
-    fn completes_below_min_isr(&self, replicas: ReplicaSet, eligible: ReplicaSet) -> bool {
-        // A cancellation removes only added replicas.
-        let is_completion = !self.replicas.without(replicas).is_subset_of(self.adding);
-        let before = self.isr.union(self.elr).intersection(self.replicas).len();
-        let required = replicas.len().min(self.min_isr as usize);
-        is_completion && eligible.intersection(replicas).len() < before.min(required)
     }
 
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
@@ -176,10 +146,6 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let config = out.config;
-        let min_isr = self.min_insync_replicas(config, partition);
-        let is_capped = (config.partitions[partition].min_isr_capped_by)
-            .is_some_and(|first| self.partitions[first].replicas.len() <= state.isr.len())
-            && matches!(config.profile.controller, ControllerRules::Kraft(it) if it.eligible_leader_replicas);
         let assignment = &config.partitions[partition];
         let record = &mut self.partitions[partition];
         let [isr, elr, replicas] =
@@ -201,42 +167,11 @@ impl Monitor {
             && !isr.is_empty()
             && isr.intersection(old_isr.union(record.elr)).is_empty();
         unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
-        let defects = config.profile.defects;
-        if defects.contains(Defect::ReassignedBelowMinIsr)
-            && record.completes_below_min_isr(replicas, isr.union(elr))
-        {
-            out.emit(Evidence::ReassignedBelowMinIsr { partition });
-        }
+        let defect = self.suspect_change(partition, state, elected, unclean, out);
+        let record = &mut self.partitions[partition];
         record.leader = leader;
         record.leader_epoch = state.leader_epoch;
         record.replicas = replicas;
-        let defect = elected.and_then(|slot| {
-            let skips = |set: ReplicaSet| unclean && !set.is_subset_of(ReplicaSet::only(slot));
-            if record.removed_elr.contains(slot) {
-                Some(Defect::RemovedReplicaElected)
-            } else if skips(record.cleared_elr) {
-                Some(Defect::ClearedElr)
-            } else {
-                skips(record.capped_elr).then_some(Defect::MinIsrOfPartition0)
-            }
-        });
-        if unclean || isr.len() as u32 >= min_isr {
-            record.cleared_elr = ReplicaSet::EMPTY;
-            record.capped_elr = ReplicaSet::EMPTY;
-        } else if is_capped {
-            record.capped_elr = record.capped_elr.union(old_isr).union(record.elr);
-        }
-        record.capped_elr = record.capped_elr.intersection(replicas).without(isr);
-        for slot in elr.without(record.elr).iter() {
-            record.elr_epochs[slot] = state.partition_epoch..i32::MAX;
-        }
-        for slot in record.elr.without(elr).iter() {
-            record.elr_epochs[slot].end = state.partition_epoch;
-        }
-        record.removed_elr = record
-            .removed_elr
-            .intersection(elr)
-            .union(elr.without(replicas));
         let old_elr = std::mem::replace(&mut record.elr, elr);
         record.is_recovering = is_recovering;
         [record.adding, record.removing] =
@@ -268,7 +203,7 @@ impl Monitor {
         };
         let allowed_by = allowance.filter(|_| unclean);
         if allowed_by.is_some() {
-            self.partitions[partition].intact = ReplicaSet::EMPTY;
+            self.suspects[partition].intact = ReplicaSet::EMPTY;
         }
         self.update_intact(partition, isr, out);
         if leader != old_leader {
@@ -311,67 +246,9 @@ impl Monitor {
         value: u32,
         out: &mut Reporter<'_>,
     ) {
-        let record = &mut self.partitions[partition];
-        record.has_raised_min_isr |= value > record.min_isr;
-        record.min_isr = value;
+        let old = std::mem::replace(&mut self.partitions[partition].min_isr, value);
         self.changed_partitions.push(partition);
-        let min_isr = self.min_insync_replicas(out.config, partition);
-        let (record, defect) = (&mut self.partitions[partition], Defect::ClearedElr);
-        let rules = &out.config.profile.controller;
-        if rules.clears_elr_below_min_isr() && (record.isr.len() as u32) < min_isr {
-            record.cleared_elr = record.cleared_elr.union(record.elr);
-            record.intact = record.intact.intersection(record.isr);
-            if record.isr.is_empty() {
-                let cause = Cause::Defect(defect);
-                out.emit(Evidence::Stalled { partition, cause });
-            }
-        }
-        self.update_intact(partition, self.partitions[partition].isr, out);
-    }
-
-    /// Reports the records from offset `from` on that a leader has committed without a replica that
-    /// the controller can elect.
-    pub(super) fn report_commit_without_candidates(
-        &self,
-        leader: &Replica,
-        from: Offset,
-        out: &mut Reporter<'_>,
-    ) {
-        let (config, state) = (out.config, leader.state());
-        let span = Span {
-            term: leader.term(),
-            start: from,
-            end: state.high_watermark(),
-        };
-        if state.isr() == state.replicas() || span.start >= span.end {
-            return;
-        }
-        let mut report = |slot, defect| {
-            out.emit(Evidence::AssumedReplicated {
-                replica: self.id_of(config, leader.partition(), slot),
-                span,
-                cause: Cause::Defect(defect),
-            });
-        };
-        let record = &self.partitions[leader.partition()];
-        let settings = leader.settings(config);
-        for slot in state.isr().without(state.awaited_members(&settings)).iter() {
-            report(slot, Defect::UnassignedIsrMember);
-        }
-        for slot in leader.forgotten().without(state.maximal_isr()).iter() {
-            report(slot, Defect::ForgottenProposal);
-        }
-        // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
-        if record.has_raised_min_isr
-            && config.profile.controller.allows_stale_min_isr()
-            && !state.is_under_min_isr(&settings)
-        {
-            for slot in state.replicas().without(state.isr()).iter() {
-                if record.elr_epochs[slot].contains(&leader.partition_epoch()) {
-                    report(slot, Defect::StaleMinIsr);
-                }
-            }
-        }
+        self.suspect_min_isr(partition, old, out);
     }
 
     pub(super) fn change_isr(

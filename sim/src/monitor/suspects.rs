@@ -1,17 +1,181 @@
-//! Whether a partition must survive a lost disk or a power loss.
-//!
-//! From Kafka 4.0 on, the controller notices every restart, and elects an *intact* replica if there is one.
-//! That is a member of the ISR that has not stopped uncleanly. With ELR it can also have left an ISR that is
-//! still below `min.insync.replicas` (KIP-966). This module does not read the controller's ELR, which may be wrong.
+//! Watches for the known defects of Kafka, and emits the evidence with which the history checker names a cause.
 
+use std::ops::Range;
+
+use super::partition::PartitionRecord;
 use super::{Monitor, Reporter};
-use crate::event::Evidence;
-use crate::protocol::ReplicaSet;
-use crate::protocol::controller::kraft::RestartRule;
+use crate::event::{Cause, Evidence, Span};
+use crate::protocol::controller::kraft::{PartitionState, RestartRule};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
+use crate::protocol::node::{REPLICAS_MAX, Replica};
 use crate::protocol::profile::Defect;
+use crate::protocol::{Offset, ReplicaSet, ReplicaSlot};
+
+/// The state of one partition that only serves to name a cause.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Suspects {
+    /// The members of the ISR that have not stopped uncleanly. With ELR they can also have left an ISR that is
+    /// still below `min.insync.replicas` (KIP-966). This ignores the controller's ELR, which may be wrong.
+    pub intact: ReplicaSet,
+    /// Whether `intact` had a member when it was last reported.
+    has_intact: bool,
+    /// The replicas whose brokers have not registered since an unclean stop.
+    unclean: ReplicaSet,
+    /// The members of the ELR that a reassignment has removed. They may be replicas again.
+    removed_elr: ReplicaSet,
+    /// The members that a change of `min.insync.replicas` took from the ELR, while the ISR is too small.
+    cleared_elr: ReplicaSet,
+    /// The replicas that the ELR lacks because partition 0 has too few replicas.
+    capped_elr: ReplicaSet,
+    /// By slot: the partition epochs of its latest stay in the ELR.
+    elr_epochs: [Range<i32>; REPLICAS_MAX],
+    /// The controller has raised `min.insync.replicas` in this run.
+    has_raised_min_isr: bool,
+}
+
+impl Suspects {
+    pub(super) fn new(initial: &PartitionRecord) -> Self {
+        Suspects {
+            intact: initial.isr,
+            ..Self::default()
+        }
+    }
+}
+
+impl PartitionRecord {
+    /// Whether a change to `replicas` completes a reassignment, and reduces the replicas that can be
+    /// elected to fewer than `min.insync.replicas`. `eligible` holds the new ISR and ELR.
+    fn completes_below_min_isr(&self, replicas: ReplicaSet, eligible: ReplicaSet) -> bool {
+        // A cancellation removes only added replicas.
+        let is_completion = !self.replicas.without(replicas).is_subset_of(self.adding);
+        let before = self.isr.union(self.elr).intersection(self.replicas).len();
+        let required = replicas.len().min(self.min_isr as usize);
+        is_completion && eligible.intersection(replicas).len() < before.min(required)
+    }
+}
 
 impl Monitor {
+    /// Handles the controller's new `state`, before the partition's record has it. Returns the defect
+    /// without which the new leader would not have been `elected`.
+    pub(super) fn suspect_change(
+        &mut self,
+        partition: PartitionIndex,
+        state: &PartitionState,
+        elected: Option<ReplicaSlot>,
+        unclean: bool,
+        out: &mut Reporter<'_>,
+    ) -> Option<Defect> {
+        let config = out.config;
+        let min_isr = self.min_insync_replicas(config, partition);
+        let is_capped = (config.partitions[partition].min_isr_capped_by)
+            .is_some_and(|first| self.partitions[first].replicas.len() <= state.isr.len())
+            && matches!(config.profile.controller, ControllerRules::Kraft(it) if it.eligible_leader_replicas);
+        let (record, suspects) = (&self.partitions[partition], &mut self.suspects[partition]);
+        let [isr, elr, replicas] = [&state.isr, &state.elr, &state.replicas]
+            .map(|list| config.partitions[partition].slots(list));
+        let defects = config.profile.defects;
+        if defects.contains(Defect::ReassignedBelowMinIsr)
+            && record.completes_below_min_isr(replicas, isr.union(elr))
+        {
+            out.emit(Evidence::ReassignedBelowMinIsr { partition });
+        }
+        let defect = elected.and_then(|slot| {
+            let skips = |set: ReplicaSet| unclean && !set.is_subset_of(ReplicaSet::only(slot));
+            if suspects.removed_elr.contains(slot) {
+                Some(Defect::RemovedReplicaElected)
+            } else if skips(suspects.cleared_elr) {
+                Some(Defect::ClearedElr)
+            } else {
+                skips(suspects.capped_elr).then_some(Defect::MinIsrOfPartition0)
+            }
+        });
+        if unclean || isr.len() as u32 >= min_isr {
+            suspects.cleared_elr = ReplicaSet::EMPTY;
+            suspects.capped_elr = ReplicaSet::EMPTY;
+        } else if is_capped {
+            suspects.capped_elr = suspects.capped_elr.union(record.isr).union(record.elr);
+        }
+        suspects.capped_elr = suspects.capped_elr.intersection(replicas).without(isr);
+        for slot in elr.without(record.elr).iter() {
+            suspects.elr_epochs[slot] = state.partition_epoch..i32::MAX;
+        }
+        for slot in record.elr.without(elr).iter() {
+            suspects.elr_epochs[slot].end = state.partition_epoch;
+        }
+        suspects.removed_elr = suspects
+            .removed_elr
+            .intersection(elr)
+            .union(elr.without(replicas));
+        defect
+    }
+
+    /// Handles a change of the controller's `min.insync.replicas` from `old`.
+    pub(super) fn suspect_min_isr(
+        &mut self,
+        partition: PartitionIndex,
+        old: u32,
+        out: &mut Reporter<'_>,
+    ) {
+        let min_isr = self.min_insync_replicas(out.config, partition);
+        let (record, suspects) = (&self.partitions[partition], &mut self.suspects[partition]);
+        suspects.has_raised_min_isr |= record.min_isr > old;
+        let rules = &out.config.profile.controller;
+        if rules.clears_elr_below_min_isr() && (record.isr.len() as u32) < min_isr {
+            suspects.cleared_elr = suspects.cleared_elr.union(record.elr);
+            suspects.intact = suspects.intact.intersection(record.isr);
+            if record.isr.is_empty() {
+                let cause = Cause::Defect(Defect::ClearedElr);
+                out.emit(Evidence::Stalled { partition, cause });
+            }
+        }
+        self.update_intact(partition, record.isr, out);
+    }
+
+    /// Reports the records from offset `from` on that a leader has committed without a replica that
+    /// the controller can elect.
+    pub(super) fn report_commit_without_candidates(
+        &self,
+        leader: &Replica,
+        from: Offset,
+        out: &mut Reporter<'_>,
+    ) {
+        let (config, state) = (out.config, leader.state());
+        let span = Span {
+            term: leader.term(),
+            start: from,
+            end: state.high_watermark(),
+        };
+        if state.isr() == state.replicas() || span.start >= span.end {
+            return;
+        }
+        let mut report = |slot, defect| {
+            out.emit(Evidence::AssumedReplicated {
+                replica: self.id_of(config, leader.partition(), slot),
+                span,
+                cause: Cause::Defect(defect),
+            });
+        };
+        let suspects = &self.suspects[leader.partition()];
+        let settings = leader.settings(config);
+        for slot in state.isr().without(state.awaited_members(&settings)).iter() {
+            report(slot, Defect::UnassignedIsrMember);
+        }
+        for slot in leader.forgotten().without(state.maximal_isr()).iter() {
+            report(slot, Defect::ForgottenProposal);
+        }
+        // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
+        if suspects.has_raised_min_isr
+            && config.profile.controller.allows_stale_min_isr()
+            && !state.is_under_min_isr(&settings)
+        {
+            for slot in state.replicas().without(state.isr()).iter() {
+                if suspects.elr_epochs[slot].contains(&leader.partition_epoch()) {
+                    report(slot, Defect::StaleMinIsr);
+                }
+            }
+        }
+    }
+
     /// Handles an unclean stop of a broker, or the registration that follows it.
     pub(super) fn set_unclean(
         &mut self,
@@ -20,19 +184,22 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         for (partition, config) in PartitionIndex::enumerate(&out.config.partitions) {
-            let record = &mut self.partitions[partition];
+            let suspects = &mut self.suspects[partition];
             match config.slot_of(broker) {
                 Some(slot) if is_unclean => {
-                    record.unclean.insert(slot);
+                    suspects.unclean.insert(slot);
                     self.update_intact(partition, self.partitions[partition].isr, out);
                 }
-                Some(slot) => record.unclean.remove(slot),
+                Some(slot) => suspects.unclean.remove(slot),
                 None => {}
             }
         }
     }
 
     /// Updates the intact replicas for the controller's `isr`, and reports whether one is left.
+    ///
+    /// From Kafka 4.0 on, the controller notices every restart, and elects an intact replica if there is one.
+    /// A lost disk or a power loss then explains no loss.
     pub(super) fn update_intact(
         &mut self,
         partition: PartitionIndex,
@@ -50,20 +217,23 @@ impl Monitor {
             return;
         }
         let min_isr = self.min_insync_replicas(out.config, partition);
-        let record = &mut self.partitions[partition];
+        let (record, suspects) = (&self.partitions[partition], &mut self.suspects[partition]);
         // A single member may have been elected as the last resort.
         if isr.len() > 1 {
-            record.intact = record.intact.union(isr);
+            suspects.intact = suspects.intact.union(isr);
         }
         let keeps_former = has_elr && (isr.len() as u32) < min_isr;
         let eligible = if keeps_former {
-            record.replicas.without(record.capped_elr)
+            record.replicas.without(suspects.capped_elr)
         } else {
             isr
         };
-        record.intact = record.intact.intersection(eligible).without(record.unclean);
-        let exists = !record.intact.is_empty();
-        if std::mem::replace(&mut record.has_intact, exists) != exists {
+        suspects.intact = suspects
+            .intact
+            .intersection(eligible)
+            .without(suspects.unclean);
+        let exists = !suspects.intact.is_empty();
+        if std::mem::replace(&mut suspects.has_intact, exists) != exists {
             out.emit(Evidence::IntactReplica { partition, exists });
         }
     }

@@ -1,0 +1,130 @@
+//! Handles the events of the cluster: elections, truncations, faults, and the evidence of defects.
+
+use super::HistoryChecker;
+use super::records::PartitionHistory;
+use crate::engine::SimTime;
+use crate::event::{Change, Evidence, PartitionIndex, Status};
+
+impl HistoryChecker {
+    #[inline(never)]
+    pub(super) fn on_change(&mut self, at: SimTime, change: &Change) {
+        let now = self.advance(at);
+        match *change {
+            Change::Election(it) => self.replicas(it.partition).elect(now, it),
+            Change::Role(it) if !it.leads => self.replicas(it.partition).resign(it.broker),
+            Change::Role(it) if !it.is_starting => {
+                self.lead(it.partition, it.broker, it.leader_epoch)
+            }
+            Change::Truncation(it) => self
+                .replicas(it.partition)
+                .truncate(now, it.broker, it.to, it.reason),
+            Change::LogDeleted {
+                partition,
+                broker,
+                reason,
+            } => self.replicas(partition).truncate(now, broker, 0, reason),
+            Change::MinIsr { partition, value } => {
+                let PartitionHistory {
+                    replicas, written, ..
+                } = &mut self.partitions[partition];
+                replicas.set_min_insync_replicas(value, written.spans());
+            }
+            Change::FaultStarted { .. } => self.recovery.fault_started(),
+            Change::FaultEnded { .. } => self.recovery.fault_ended(now),
+            _ => {}
+        }
+    }
+
+    #[inline(never)]
+    pub(super) fn on_evidence(&mut self, at: SimTime, evidence: &Evidence) {
+        let now = self.advance(at);
+        match *evidence {
+            Evidence::LeaderEpochFell { stream } => self.stream(stream).mark_misrouted(),
+            Evidence::Renumbered { batch } => self.stream(batch.stream).mark_renumbered(batch),
+            Evidence::SequenceUnchecked { batch } => {
+                self.stream(batch.stream).mark_unchecked(batch)
+            }
+            Evidence::StaleCheckpoint { replica, offset } => self
+                .replicas(replica.partition)
+                .restore_checkpoint(replica.broker, offset),
+            Evidence::Reconciled {
+                replica,
+                leader,
+                rule,
+            } => {
+                self.findings.records.diverged +=
+                    self.replicas(replica.partition)
+                        .reconcile(replica.broker, leader, rule);
+            }
+            Evidence::FetchedOutsideIsr {
+                partition,
+                is_behind,
+            } => {
+                self.recovery.fetched_outside_isr(now, partition, is_behind);
+            }
+            Evidence::Throttled { partition } => self.recovery.throttled(now, partition),
+            Evidence::FinalLog { replica, last } => {
+                let is_same = self.replicas(replica.partition).log(replica.broker).last() == last;
+                self.check_consistent(is_same, replica.partition);
+            }
+            Evidence::ReassignedBelowMinIsr { partition } => {
+                self.replicas(partition).begin_shortage()
+            }
+            Evidence::IntactReplica { partition, exists } => {
+                self.replicas(partition).has_intact = exists;
+            }
+            Evidence::StatusChanged { partition, status } => {
+                self.set_status(now, partition, status)
+            }
+            Evidence::AssumedReplicated {
+                replica,
+                span,
+                cause,
+            } => {
+                self.replicas(replica.partition)
+                    .assume_replicated(replica.broker, span, cause);
+            }
+            Evidence::Stalled { partition, cause } => self.recovery.set_stalled(partition, cause),
+            Evidence::Evaluated {
+                partition,
+                property,
+                evaluation,
+            } => self.record(property, evaluation, partition),
+            Evidence::StoppedByFault { broker } => self.recovery.broker_stopped(broker),
+            Evidence::LogsLoaded { broker } => self.recovery.broker_restarted(now, broker),
+            Evidence::DisturbanceBegan => self.recovery.fault_started(),
+            Evidence::DisturbanceEnded => self.recovery.fault_ended(now),
+            Evidence::LeaderServes { replica, epoch } => {
+                self.lead(replica.partition, replica.broker, epoch)
+            }
+            Evidence::FaultApplied { .. } => {}
+        }
+    }
+
+    fn set_status(&mut self, now: SimTime, partition: PartitionIndex, status: Status) {
+        let replicas = &mut self.partitions[partition].replicas;
+        replicas.replication_factor = status.replication_factor.into();
+        if !status.is_under_min_isr {
+            replicas.end_shortages();
+        }
+        // The status of a real cluster lacks `is_under_min_isr`.
+        let members = status
+            .replication_factor
+            .saturating_sub(status.missing_replicas);
+        let is_short = status.is_under_min_isr || u32::from(members) < replicas.guaranteed_copies();
+        self.gauges
+            .set(now, partition, status.is_leaderless, is_short, &self.waits);
+        let old = self.recovery.status(partition);
+        self.findings.health.update(now, old, status);
+        self.recovery.set_status(now, partition, status);
+        self.findings
+            .overview
+            .add_counts(self.findings.health.counts);
+    }
+
+    fn lead(&mut self, partition: PartitionIndex, broker: i32, epoch: i32) {
+        let replicas = &mut self.partitions[partition].replicas;
+        replicas.lead(self.now, broker, epoch);
+        self.waits.on_leader(partition, replicas, self.now);
+    }
+}

@@ -1,0 +1,50 @@
+//! The input of the history checker, apart from the events.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::engine::SimDuration;
+use crate::event::PartitionIndex;
+use crate::protocol::Acks;
+
+/// The settings that decide which guarantees Kafka gives.
+#[derive(Clone, Debug, Default)]
+pub struct CheckerConfig {
+    /// The time after which the load stops.
+    pub duration: SimDuration,
+    /// The time without faults after which the cluster must be healthy.
+    pub quiet_time: SimDuration,
+    /// A record is late if it waits for longer than this plus `linger.ms`.
+    pub outage_threshold: SimDuration,
+    /// Appends and high watermarks are reported when they happen. If not, a wait ends with the
+    /// acknowledgement, and outages count as measured only if all producers have `acks=all`.
+    pub observes_commits: bool,
+    /// Events identify a partition by its index here.
+    pub partitions: Vec<PartitionInfo>,
+    /// Events identify a producer by its index here.
+    pub producers: Vec<ProducerInfo>,
+}
+
+/// What the checker must know of a partition before the first event.
+#[derive(Clone, Debug)]
+pub struct PartitionInfo {
+    /// The ids of all brokers that have a replica at some time.
+    pub brokers: Vec<i32>,
+    /// The value at time 0. Events report later changes.
+    pub min_insync_replicas: u32,
+}
+
+/// What the checker must know of a producer before the first event.
+#[derive(Clone, Debug)]
+pub struct ProducerInfo {
+    /// The partitions that it writes to.
+    pub partitions: Range<u32>,
+    /// Only `all` promises that acknowledged records are kept.
+    pub acks: Acks,
+    /// `enable.idempotence`. With it, duplicates and reordering are violations.
+    pub is_idempotent: bool,
+    /// `linger.ms`. This part of a wait does not count as a delay.
+    pub linger: SimDuration,
+    /// For the producer of a mirror: the source of each target partition.
+    pub mirror_sources: BTreeMap<PartitionIndex, PartitionIndex>,
+}

@@ -1,0 +1,202 @@
+//! Names the likely cause of a loss or a divergence.
+//!
+//! To recognise another bug of Kafka, add a function to [`RULES`].
+
+use super::loss::{Loss, allowance};
+use super::replicas::{Affected, Removed, Step, Tenure};
+use crate::event::{Cause, Removal};
+use crate::protocol::Acks;
+use crate::protocol::profile::Defect;
+
+/// The first rule that applies names the cause. Direct evidence comes first.
+const RULES: &[fn(&Loss) -> Option<Cause>] = &[
+    unclean_election,
+    wrong_election,
+    removed_by_leader,
+    acknowledged_early,
+    assumed_replicated,
+    last_copy_destroyed,
+    last_isr_member_removed,
+    rewritten_in_same_epoch,
+    earlier_wrong_election,
+    truncated_before_leading,
+    last_copy_reassigned,
+];
+
+/// Returns [`Cause::Unknown`] if no rule applies.
+pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
+    match RULES.iter().find_map(|rule| rule(loss)) {
+        Some(cause) if is_fault(cause) && lacked_spare_copy(loss) => {
+            Cause::Defect(Defect::ReassignedBelowMinIsr)
+        }
+        cause => cause.unwrap_or(Cause::Unknown),
+    }
+}
+
+/// Chooses between the cause for which one log's records were `lost`, and that for which a follower `kept` them.
+pub(super) fn cause_of_divergence(lost: Cause, kept: Option<Cause>, is_permanent: bool) -> Cause {
+    match kept {
+        Some(kept @ Cause::Defect(Defect::Kafka1211)) => kept,
+        // A leader that lost its records can write others in the same epoch. No truncation rule detects that.
+        _ if is_fault(lost) => lost,
+        Some(kept) => kept,
+        None if is_permanent => Cause::Unknown,
+        None => lost,
+    }
+}
+
+fn unclean_election(loss: &Loss) -> Option<Cause> {
+    loss.unclean_election().and(Some(Cause::UncleanElection))
+}
+
+/// Only a defect made a broker without the records eligible.
+fn wrong_election(loss: &Loss) -> Option<Cause> {
+    let defect = loss.elections.iter().find_map(|it| it.eligible_by);
+    defect.map(Cause::Defect)
+}
+
+/// The new leader truncated or lost the records. If it followed a leader that had lost them, that fault is the cause.
+fn removed_by_leader(loss: &Loss) -> Option<Cause> {
+    let is_by_leader = |it: &&Removed| loss.leader().is_none_or(|leader| it.broker == leader);
+    let removed = loss.removals().filter(is_by_leader).last()?;
+    let is_truncation = matches!(removed.reason, Removal::Truncation(_));
+    let origin = (removed.leader.and_then(|it| loss.final_removal(it)))
+        .filter(|it| is_truncation && it.is_by_fault() && it.step < removed.step);
+    blame(loss, origin.or(loss.leader().and(Some(removed)))?)
+}
+
+/// The producer did not wait until the new leader had the records.
+fn acknowledged_early(loss: &Loss) -> Option<Cause> {
+    loss.leader().and(weak_acks(loss))
+}
+
+/// The new leader counted as a copy of the records, but had others or none at their offsets.
+fn assumed_replicated(loss: &Loss) -> Option<Cause> {
+    let Loss { replicas, span, .. } = *loss;
+    let applies = |it: &&Affected| {
+        // A replaced leader can still commit after its successor began to lead.
+        let can_be_late = matches!(
+            it.cause,
+            Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal)
+        );
+        Some(it.broker) == loss.leader()
+            && (it.step < loss.until || can_be_late)
+            && span.clip(it.span.start, it.span.end).is_some()
+    };
+    let assumed = (replicas.assumed_replicated.iter()).filter(|it| span.term <= it.span.term);
+    let latest = replicas.kept_wrongly.iter().chain(assumed).rfind(applies)?;
+    Some(latest.cause)
+}
+
+fn last_copy_destroyed(loss: &Loss) -> Option<Cause> {
+    let last = loss.faults().last().filter(|it| !loss.survived(it.step))?;
+    blame(loss, last).filter(|_| is_risk_chosen(loss) || !was_unreplicated(loss))
+}
+
+fn last_isr_member_removed(loss: &Loss) -> Option<Cause> {
+    let is_last_member = |it: &&Removed| it.reason == Removal::LastIsrMember;
+    blame(loss, loss.removals().find(is_last_member)?)
+}
+
+/// A leader lost older records in a fault, and wrote these at the same offsets in the same epoch.
+/// The new leader kept the older ones, because no truncation rule detects that.
+fn rewritten_in_same_epoch(loss: &Loss) -> Option<Cause> {
+    let Loss { replicas, span, .. } = *loss;
+    let log = replicas.log(loss.leader()?);
+    let fault = replicas.removed.values().flatten().rfind(|removed| {
+        let older = removed.span.clip(span.start, span.end);
+        removed.is_by_fault() && older.is_some_and(|it| it.term < span.term && log.overlaps(it))
+    })?;
+    blame(loss, fault)
+}
+
+/// An earlier election put a broker without the records into the ISR. It or its followers can be
+/// elected again, even after a leader that had them.
+fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
+    let mut earlier = (loss.replicas.tenures.iter().rev())
+        .filter(|it| !it.leads && it.step < loss.until && it.eligible_by.is_some());
+    let wrong = earlier.find(|it| {
+        let lacked_them = loss.held_until(it.broker) < Some(it.step);
+        (it.newest_term)
+            .is_some_and(|term| (loss.span.term <= term && lacked_them) || deleted_late(loss, it))
+    })?;
+    wrong.eligible_by.map(Cause::Defect)
+}
+
+/// A defect made the first leader without the records truncate them. A broker that still has them
+/// can be elected later, and never lead.
+fn truncated_before_leading(loss: &Loss) -> Option<Cause> {
+    let first = (loss.replicas.tenures.iter().rev())
+        .filter(|it| it.leads && it.step <= loss.until)
+        .take_while(|it| loss.held_until(it.broker) < Some(it.step))
+        .last()?;
+    let removed = loss.final_removal(first.broker)?;
+    blame(loss, removed).filter(|_| matches!(removed.reason, Removal::Truncation(_)))
+}
+
+/// A reassignment deleted the last copy, and nobody was elected afterwards.
+fn last_copy_reassigned(loss: &Loss) -> Option<Cause> {
+    let last = loss.removals().last()?;
+    let fault = loss.faults().last().filter(|_| !was_unreplicated(loss));
+    let cause = fault.and_then(|it| blame(loss, it)).or(weak_acks(loss));
+    cause.filter(|_| last.reason == Removal::Reassignment && !loss.survived(last.step))
+}
+
+/// Returns the cause of a removal, if that can explain the loss.
+///
+/// Kafka must survive a fault if it has an intact replica to elect, however many copies are gone.
+fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
+    let had_intact = (loss.elections.last()).map_or(loss.replicas.has_intact, |it| it.had_intact);
+    match removed.reason {
+        Removal::Truncation(defect) => defect.map(Cause::Defect),
+        Removal::Reassignment => None,
+        Removal::LastIsrMember => Some(Cause::Defect(Defect::Kafka14424)),
+        Removal::PowerLoss | Removal::DiskLoss if had_intact && !is_risk_chosen(loss) => None,
+        Removal::PowerLoss => Some(Cause::PowerLoss),
+        Removal::DiskLoss => Some(Cause::DiskLoss),
+    }
+}
+
+fn weak_acks(loss: &Loss) -> Option<Cause> {
+    match loss.acks {
+        Acks::None => Some(Cause::AcksZero),
+        Acks::Leader => Some(Cause::AcksOne),
+        Acks::All => None,
+    }
+}
+
+fn is_fault(cause: Cause) -> bool {
+    matches!(cause, Cause::DiskLoss | Cause::PowerLoss)
+}
+
+fn is_risk_chosen(loss: &Loss) -> bool {
+    loss.acks != Acks::All || loss.unclean_election().is_some()
+}
+
+/// Whether a broker that never had the records was eligible. No fault explains that.
+fn was_unreplicated(loss: &Loss) -> bool {
+    let first = loss.elections.first().filter(|it| !it.leads);
+    first.is_some_and(|it| it.allowed_by.is_none() && loss.held_until(it.broker).is_none())
+}
+
+/// Whether Kafka promises to survive the faults, but a reassignment had deleted the spare copy.
+fn lacked_spare_copy(loss: &Loss) -> bool {
+    let elected_at = loss.elections.first().map(|it| it.step);
+    let lost_at = elected_at.or(loss.faults().last().map(|it| it.step));
+    let in_shortage = |step| loss.replicas.shortages.iter().any(|it| it.contains(&step));
+    allowance(loss).is_none() && lost_at.is_some_and(in_shortage)
+}
+
+/// Whether the new leader is a removed replica that learned of its removal late. It deleted the
+/// records after its `election`, but before it led.
+fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
+    let Tenure { step, broker, .. } = *election;
+    let mut later = loss.replicas.tenures.iter().filter(|it| it.step > step);
+    let led = later.find(|it| it.leads && it.broker == broker);
+    let steps = step..led.map_or(Step::MAX, |it| it.step);
+    election.eligible_by == Some(Defect::RemovedReplicaElected)
+        && loss.leader() == Some(broker)
+        && loss.replicas.removals(loss.span).any(|it| {
+            it.broker == broker && it.reason == Removal::Reassignment && steps.contains(&it.step)
+        })
+}

@@ -1,0 +1,439 @@
+//! Handles the events of records, from `send` to the consumer.
+
+use std::collections::BTreeMap;
+
+use super::acks_log::AcksLog;
+use super::commits::Commits;
+use super::mirror::MirrorHistory;
+use super::offers::Offer;
+use super::reader::Reader;
+use super::replicas::Replicas;
+use super::stream::{AppendAnomalies, Copies, Outcome, StreamHistory};
+use super::waits::{Fate, Records};
+use super::{HistoryChecker, PartitionInfo, ProducerInfo, Violation};
+use crate::engine::{SimDuration, SimTime};
+use crate::event::{Batch, Cause, Evaluation, PartitionIndex, RecordEvent, Replica, Span, Stream};
+use crate::properties::Property;
+use crate::protocol::{Acks, ProduceError};
+
+/// Discarded batches of one partition are reported as one entry if they come within this time of
+/// the first. So are duplicates.
+const MERGE_WINDOW: SimDuration = SimDuration::from_secs(10);
+
+/// Numbers of records, each with the time of the first one.
+type Bursts = Vec<(SimTime, u64)>;
+
+fn add_burst(bursts: &mut Bursts, now: SimTime, records: u64) {
+    match bursts.last_mut() {
+        Some((at, sum)) if now - *at < MERGE_WINDOW => *sum += records,
+        _ => bursts.push((now, records)),
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct PartitionHistory {
+    pub replicas: Replicas,
+    pub commits: Commits,
+    /// The records that leaders appended for producers, with their `acks` settings.
+    pub written: AcksLog,
+    /// The records that retention deleted.
+    pub expired: Reader,
+    /// Each consumer's index and its reads, sorted by that index.
+    pub readers: Vec<(u32, Reader)>,
+    /// Batches with acks=0 that no broker appended.
+    pub discarded: Bursts,
+    pub duplicates: Bursts,
+}
+
+impl PartitionHistory {
+    pub(super) fn new(info: &PartitionInfo) -> Self {
+        PartitionHistory {
+            replicas: Replicas::new(&info.brokers, info.min_insync_replicas),
+            ..Self::default()
+        }
+    }
+
+    /// The parts of `span` that the partition has lost, and that retention had not deleted.
+    pub(super) fn lost(&self, span: Span) -> Vec<Span> {
+        let lost = self.replicas.lost(span).into_iter();
+        lost.flat_map(|lost| lost.without(self.expired.spans()))
+            .collect()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ProducerHistory {
+    pub info: ProducerInfo,
+    /// One for each partition in `info.partitions`, in order.
+    streams: Vec<StreamHistory>,
+    /// The memory that idle streams had for their open batches. The last is still in the CPU's cache.
+    spare: Vec<Vec<Copies>>,
+    /// A mirror is not an application that waits for its records: its delays are its backlog, and
+    /// it reads the records that failed again. So only its outages count in the findings. By target partition.
+    pub mirror: BTreeMap<PartitionIndex, MirrorHistory>,
+}
+
+impl ProducerHistory {
+    pub(super) fn new(info: &ProducerInfo) -> Self {
+        let mirror =
+            (info.mirror_sources.iter()).map(|(&to, &from)| (to, MirrorHistory::new(from)));
+        ProducerHistory {
+            info: info.clone(),
+            streams: vec![StreamHistory::new(); info.partitions.len()],
+            spare: Vec::new(),
+            mirror: mirror.collect(),
+        }
+    }
+
+    pub(super) fn streams(&self) -> impl Iterator<Item = (PartitionIndex, &StreamHistory)> {
+        self.info
+            .partitions
+            .clone()
+            .map(PartitionIndex)
+            .zip(&self.streams)
+    }
+
+    /// Returns a stream, and lends it spare memory if it was idle.
+    #[inline(always)]
+    fn stream(&mut self, partition: PartitionIndex) -> &mut StreamHistory {
+        let stream = &mut self.streams[(partition.0 - self.info.partitions.start) as usize];
+        if stream.open.capacity() == 0
+            && let Some(spare) = self.spare.pop()
+        {
+            stream.open = spare;
+        }
+        stream
+    }
+}
+
+impl HistoryChecker {
+    #[inline(always)]
+    pub(super) fn on_record(&mut self, at: SimTime, event: &RecordEvent) {
+        let now = self.advance(at);
+        match *event {
+            RecordEvent::Checkpointed { .. } => {}
+            RecordEvent::Sent { stream, records } => {
+                let offer = self.offer(records);
+                self.stream(stream).buffered.push(offer);
+            }
+            RecordEvent::Blocked { stream, records } => {
+                let mut offer = self.offer(records);
+                offer.was_blocked = true;
+                self.stream(stream).blocked.push(offer);
+            }
+            RecordEvent::Unblocked { stream, records } => {
+                let history = self.stream(stream);
+                let offer = history.blocked.pop(records);
+                let result = offer.map(|offer| history.buffered.push(offer));
+                self.check_consistent(result.is_ok(), stream.partition);
+            }
+            RecordEvent::Refused { stream, records } => self.refuse(stream, records),
+            RecordEvent::AttemptFailed {
+                batch,
+                is_uncertain,
+                error,
+                ..
+            } => {
+                self.fail_attempt(batch, is_uncertain, error);
+                self.findings.overview.current().errors += 1;
+            }
+            RecordEvent::Acknowledged { ref batch, .. } => {
+                self.complete(batch, Outcome::Acknowledged, Fate::Done)
+            }
+            RecordEvent::Failed {
+                batch,
+                is_uncertain,
+                error,
+                ..
+            } => {
+                self.fail_attempt(batch, is_uncertain, error);
+                self.complete(&batch, Outcome::Failed, Fate::of_failure(error));
+            }
+            RecordEvent::Discarded { batch, error } => self.discard(batch, Fate::of_failure(error)),
+            RecordEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => self.read(consumer, partition, span),
+            RecordEvent::Forwarded {
+                stream,
+                first,
+                span,
+            } => self.mirror(stream, |mirror| mirror.forward(first, span)),
+            RecordEvent::MirrorMoved { stream, offset } => {
+                self.mirror(stream, |mirror| mirror.reached = offset)
+            }
+            RecordEvent::Stored { partition, span } => {
+                let history = &mut self.partitions[partition];
+                history.written.add(span, Acks::All);
+                self.findings.records.stored += span.records();
+                self.acknowledged += span.records();
+            }
+            RecordEvent::Expired { partition, span } => {
+                self.partitions[partition].expired.read(span);
+            }
+            RecordEvent::Appended {
+                replica,
+                ref span,
+                ref batch,
+            } => self.append(replica, span, batch),
+            RecordEvent::Replicated { replica, span } => {
+                let replicas = &mut self.partitions[replica.partition].replicas;
+                self.findings.records.diverged += replicas.fetch_past(replica.broker);
+                let is_contiguous = replicas.append(replica.broker, span);
+                self.check_consistent(is_contiguous, replica.partition);
+            }
+            RecordEvent::HighWatermark {
+                replica,
+                offset,
+                from,
+            } => {
+                if from.is_none_or(|from| from < offset) {
+                    self.partitions[replica.partition].commits.on_commit(now);
+                }
+                let partition = replica.partition;
+                let replicas = &mut self.partitions[partition].replicas;
+                replicas.set_high_watermark(now, replica.broker, offset);
+                self.waits.on_high_watermark(partition, replicas, now);
+            }
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn stream(&mut self, stream: Stream) -> &mut StreamHistory {
+        self.producers[stream.producer as usize].stream(stream.partition)
+    }
+
+    #[inline(never)]
+    fn mirror(&mut self, stream: Stream, update: impl FnOnce(&mut MirrorHistory)) {
+        let producer = &mut self.producers[stream.producer as usize];
+        match producer.mirror.get_mut(&stream.partition) {
+            Some(mirror) => update(mirror),
+            None => self.check_consistent(false, stream.partition),
+        }
+    }
+
+    #[inline]
+    pub(super) fn replicas(&mut self, partition: PartitionIndex) -> &mut Replicas {
+        &mut self.partitions[partition].replicas
+    }
+
+    /// Counts records that an application passes to its producer now.
+    #[inline]
+    fn offer(&mut self, records: u32) -> Offer {
+        self.waits.waiting += u64::from(records);
+        self.findings.records.offered += u64::from(records);
+        self.findings.overview.current().offered += u64::from(records);
+        Offer {
+            at: self.now,
+            records,
+            was_blocked: false,
+        }
+    }
+
+    #[cold]
+    fn fail_attempt(&mut self, batch: Batch, is_uncertain: bool, error: Option<ProduceError>) {
+        if let Some(error) = error {
+            let ready_at = self.recovery.ready_at(batch.stream.partition);
+            let commits = &mut self.partitions[batch.stream.partition].commits;
+            commits.on_error(batch.stream.producer, error, self.now, ready_at);
+        }
+        if is_uncertain {
+            self.stream(batch.stream).mark_uncertain(batch);
+        }
+    }
+
+    #[cold]
+    fn refuse(&mut self, stream: Stream, records: u32) {
+        let producer = &mut self.producers[stream.producer as usize];
+        let Ok(offer) = producer.stream(stream.partition).blocked.pop(records) else {
+            return self.check_consistent(false, stream.partition);
+        };
+        let next = producer.stream(stream.partition).buffered.end();
+        self.waits.refuse(stream, next, offer, self.now);
+        if !producer.mirror.is_empty() {
+            self.findings.records.offered -= u64::from(records);
+            return;
+        }
+        let limit = self.config.outage_threshold + producer.info.linger;
+        self.latencies
+            .add_unacknowledged(producer.info.acks, limit, self.now - offer.at, records);
+        self.findings.overview.current().failed += u64::from(records);
+        self.findings.records.failed += u64::from(records);
+    }
+
+    /// Handles the callback of a batch. `fate` applies unless the batch must still be committed.
+    #[inline(never)]
+    fn complete(&mut self, &batch: &Batch, mut outcome: Outcome, mut fate: Fate) {
+        let partition = batch.stream.partition;
+        let producer = &mut self.producers[batch.stream.producer as usize];
+        let ProducerInfo { acks, linger, .. } = producer.info;
+        let is_mirror = !producer.mirror.is_empty();
+        let (now, limit) = (self.now, self.config.outage_threshold + linger);
+        let mut progress_at = SimTime::ZERO;
+        if let Some(mirror) = producer.mirror.get_mut(&partition) {
+            progress_at = std::mem::replace(&mut mirror.progress_at, now);
+            if outcome == Outcome::Failed {
+                mirror.failed_end = mirror.failed_end.max(batch.numbers().end);
+                outcome = Outcome::Withdrawn;
+            } else if acks != Acks::None {
+                mirror.origins.remove(batch.numbers());
+            }
+        }
+        // A mirror reads its failed records again, so they start no series.
+        if is_mirror && fate == Fate::Dropped {
+            fate = Fate::Done;
+        }
+        let stream = producer.stream(partition);
+        let records = u64::from(batch.records);
+        let needs_commit =
+            acks != Acks::All && outcome == Outcome::Acknowledged && self.config.observes_commits;
+        let copies = (needs_commit && acks == Acks::Leader).then(|| stream.spans(batch));
+        let mut first = batch.first;
+        let result = stream.buffered.remove(batch.numbers(), |offer| {
+            let at = offer.at.max(progress_at);
+            let part = Records {
+                stream: batch.stream,
+                first,
+                offer: Offer { at, ..offer },
+            };
+            first += u64::from(offer.records);
+            if !needs_commit {
+                self.waits.resolve(part, fate, now);
+            } else if let Some(copies) = &copies {
+                let replicas = &self.partitions[partition].replicas;
+                self.waits.await_commit(part, copies, replicas, now);
+            } else {
+                self.waits.begin_transit(part);
+            }
+            if is_mirror {
+                return;
+            }
+            let latency = now - offer.at;
+            if outcome == Outcome::Acknowledged {
+                self.latencies.add(acks, latency, offer.records);
+            } else {
+                self.latencies
+                    .add_unacknowledged(acks, limit, latency, offer.records);
+            }
+        });
+        if acks != Acks::None {
+            stream.settle(batch, outcome);
+        }
+        if stream.buffered.is_empty() && stream.open.is_empty() && stream.open.capacity() > 0 {
+            let open = std::mem::take(&mut stream.open);
+            producer.spare.push(open);
+        }
+        if outcome == Outcome::Acknowledged {
+            self.acknowledged += records;
+            self.in_transit += if acks == Acks::None { records } else { 0 };
+            self.findings.overview.current().acknowledged += records;
+        } else if outcome == Outcome::Withdrawn {
+            self.findings.records.offered -= records;
+        } else {
+            self.findings.records.failed += records;
+            self.findings.overview.current().failed += records;
+        }
+        self.check_consistent(result.is_ok(), partition);
+    }
+
+    /// A broker appended or discarded a batch with acks=0.
+    fn end_transit(&mut self, batch: Batch) {
+        let rest = self.in_transit.checked_sub(batch.records.into());
+        self.in_transit = rest.unwrap_or(0);
+        self.check_consistent(rest.is_some(), batch.stream.partition);
+    }
+
+    fn discard(&mut self, batch: Batch, fate: Fate) {
+        while let Some(records) = self.waits.end_transit(batch) {
+            self.waits.resolve(records, fate, self.now);
+        }
+        self.end_transit(batch);
+        let discarded = &mut self.partitions[batch.stream.partition].discarded;
+        add_burst(discarded, self.now, batch.records.into());
+    }
+
+    #[inline(never)]
+    fn append(&mut self, Replica { partition, broker }: Replica, &span: &Span, &batch: &Batch) {
+        let producer = &mut self.producers[batch.stream.producer as usize];
+        let history = &mut self.partitions[partition];
+        let (now, records) = (self.now, span.records());
+        let (acks, is_idempotent) = (producer.info.acks, producer.info.is_idempotent);
+        let mut anomalies = AppendAnomalies::default();
+        if acks != Acks::None {
+            let log = history.replicas.log(broker);
+            anomalies = producer.stream(partition).append(batch, span, log);
+        }
+        let mut duplicated = if anomalies.is_duplicate { records } else { 0 };
+        if let Some(mirror) = producer.mirror.get_mut(&partition) {
+            if !anomalies.is_retry {
+                duplicated = mirror.append(batch);
+            }
+            if acks == Acks::None {
+                mirror.origins.remove(batch.numbers());
+            }
+            self.findings.mirrors.duplicated += duplicated;
+        }
+        if duplicated > 0 {
+            add_burst(&mut history.duplicates, now, duplicated);
+        }
+        history.written.add(span, acks);
+        history.commits.on_append(now);
+        let is_contiguous = history.replicas.append(broker, span);
+        let is_whole = records == u64::from(batch.records);
+        self.check_consistent(is_contiguous && is_whole, partition);
+        if acks == Acks::None {
+            let replicas = &self.partitions[partition].replicas;
+            while let Some(records) = self.waits.end_transit(batch) {
+                self.waits.await_commit(records, &[span], replicas, now);
+            }
+            self.end_transit(batch);
+        } else if is_idempotent {
+            self.check_append(partition, anomalies, records);
+        }
+    }
+
+    /// Checks that the records of an idempotent producer were appended once and in order.
+    #[inline(always)]
+    fn check_append(
+        &mut self,
+        partition: PartitionIndex,
+        anomalies: AppendAnomalies,
+        records: u64,
+    ) {
+        for (property, is_violated) in [
+            (Property::NoDuplicates, anomalies.is_duplicate),
+            (Property::NoReordering, anomalies.is_out_of_order),
+        ] {
+            if !is_violated {
+                self.record(property, Evaluation::Held, partition);
+                continue;
+            }
+            // The producer's defects begin with a correct sequence error. Their fixes would hide a wrong one.
+            let is_leader_wrong =
+                self.findings.violations.iter().any(|it| {
+                    (it.partition, it.property) == (partition, Property::RetryIsRecognised)
+                });
+            let defect = anomalies.defect.filter(|_| !is_leader_wrong);
+            let cause = defect.map_or(Cause::Unknown, Cause::Defect);
+            self.findings.add(Violation {
+                records,
+                ..Violation::new(property, cause, self.now, partition)
+            });
+        }
+    }
+
+    #[inline]
+    fn read(&mut self, consumer: u32, partition: PartitionIndex, span: Span) {
+        let readers = &mut self.partitions[partition].readers;
+        let index = readers
+            .binary_search_by_key(&consumer, |(id, _)| *id)
+            .unwrap_or_else(|index| {
+                readers.insert(index, (consumer, Reader::default()));
+                index
+            });
+        self.findings.reads.again += readers[index].1.read(span);
+        self.findings.reads.read += span.records();
+        self.findings.overview.current().read += span.records();
+    }
+}
