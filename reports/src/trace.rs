@@ -10,7 +10,7 @@ use isrlab_sim::event::{
     BrokerChangeKind, Change, Evaluation, Event, Evidence, Interest, IsrAuthor, Observer,
     RecordEvent, StepKind,
 };
-use isrlab_sim::spec::{ClusterSpec, Effect, LinkEnd, LinkSet, Node};
+use isrlab_sim::spec::{ClusterSpec, Effect, LinkSet, Node};
 use isrlab_sim::summary::RunSummary;
 use serde::Serialize;
 use serde_json::json;
@@ -239,7 +239,7 @@ impl Observer for Tracer<'_> {
                     ) => {
                         brokers.extend(self.fault_brokers[*fault]);
                         if let Effect::Links(links, ..) = &self.spec.faults[*fault].effect
-                            && let LinkSet::Connections(Some(LinkEnd::Broker(id)), _) = *links
+                            && let LinkSet::Connections(Some(Node::Broker(id)), _) = *links
                         {
                             brokers.push(id);
                         }

@@ -104,8 +104,11 @@ pub(crate) fn gate(
         };
         // A broker fetches metadata on a connection of its own.
         let delays = spec.faults.iter().filter(|fault| {
-            matches!(&fault.effect, Effect::Brokers(it, BrokerFault::MetadataDelay(_)) if it.ids() == broker.as_slice())
- && fault.schedule.at <= sent
+            let Effect::Brokers(target, BrokerFault::MetadataDelay(_)) = &fault.effect else {
+                return false;
+            };
+            target.ids() == broker.as_slice()
+                && fault.schedule.at <= sent
                 && message.client.starts_with("raft-client-")
         });
         let arrives = delays.map(|it| period(it).end).fold(arrives, Ord::max);
@@ -147,7 +150,7 @@ fn arrival(
 
 fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
     let other = spec.links.overrides.iter().find(|other| {
-        other.client.is(ends[0])
+        other.client == *ends[0]
             && matches!(*ends[1], Node::Broker(id) if other.broker.is_none_or(|it| it == id))
     });
     match (other, ends) {

@@ -73,7 +73,7 @@ impl Shape {
         for (index, round_trip) in self.round_trips_ms.into_iter().enumerate().take(followers) {
             links.overrides.push(isrlab_sim::spec::LinkOverride {
                 name: format!("follower-{}", index + 1),
-                client: isrlab_sim::spec::LinkEnd::Broker(index as i32 + 2),
+                client: isrlab_sim::spec::Node::Broker(index as i32 + 2),
                 broker: None,
                 link: LinkSpec {
                     request_latency: Distribution::Constant(SimDuration::ZERO),

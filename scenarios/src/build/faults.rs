@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use isrlab_sim::spec::{
-    self, BrokerFault, Command, Device, Effect, FaultSpec, Impairment, LinkEnd, LinkSet,
-    ManualElection, MirrorStop, PartitionAction, Restart, Schedule, Stop, Target, ThrottleSide,
-    Trigger, WriteFault,
+    self, BrokerFault, Command, Device, Effect, FaultSpec, Impairment, LinkSet, ManualElection,
+    MirrorStop, PartitionAction, Restart, Schedule, Stop, Target, ThrottleSide, Trigger,
+    WriteFault,
 };
 use itertools::Itertools;
 
@@ -314,7 +314,7 @@ impl FaultBuilder<'_> {
         }
     }
 
-    fn client(&self) -> Result<Option<LinkEnd>, Problem> {
+    fn client(&self) -> Result<Option<spec::Node>, Problem> {
         let FaultBuilder {
             blueprint,
             table,
@@ -332,8 +332,8 @@ impl FaultBuilder<'_> {
                 format!("one clone, such as \"{first}\""),
             );
         }
-        let producer = table.client_producer.clone().map(LinkEnd::Client);
-        Ok(table.client_broker.map(LinkEnd::Broker).or(producer))
+        let producer = table.client_producer.clone().map(spec::Node::Client);
+        Ok(table.client_broker.map(spec::Node::Broker).or(producer))
     }
 
     /// Resolves one side of a network partition. The name of a producer with `count` stands for

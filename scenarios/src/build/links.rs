@@ -1,7 +1,7 @@
 //! The `[link.NAME]` tables.
 
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::spec::{LinkEnd, LinkOverride, LinkSpec, LinksSpec, RackLink};
+use isrlab_sim::spec::{LinkOverride, LinkSpec, LinksSpec, Node, RackLink};
 
 use super::{Blueprint, mirror, set};
 use crate::diagnostic::Problem;
@@ -74,20 +74,16 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
         at.require_one_of(["client.broker", "client.producer"], accepted)?;
         blueprint.check_brokers(table.broker.as_slice(), at.entry("broker"))?;
         blueprint.check_brokers(table.client_broker.as_slice(), at.entry("client.broker"))?;
-        let (clients, default): (Vec<LinkEnd>, _) = match &table.client_producer {
+        let (clients, default): (Vec<Node>, _) = match &table.client_producer {
             Some(producer) => {
                 let names = blueprint.clients_named(producer, at.entry("client.producer"))?;
                 (
-                    names.into_iter().map(LinkEnd::Client).collect(),
+                    names.into_iter().map(Node::Client).collect(),
                     links.producer,
                 )
             }
             None => (
-                table
-                    .client_broker
-                    .into_iter()
-                    .map(LinkEnd::Broker)
-                    .collect(),
+                table.client_broker.into_iter().map(Node::Broker).collect(),
                 links.follower,
             ),
         };

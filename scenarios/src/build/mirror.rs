@@ -7,7 +7,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::spec::{
-    Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef, Partitioner,
+    Arrivals, ConsumerSpec, LinkOverride, LinkSpec, MirrorSpec, Node, PartitionRef, Partitioner,
     ProducerSpec,
 };
 use itertools::Itertools;
@@ -229,7 +229,7 @@ pub(super) fn links(
                     bandwidth: default.bandwidth,
                     ..LinkSpec::constant(latency?.into())
                 },
-                client: LinkEnd::Client(name.clone()),
+                client: Node::Client(name.clone()),
                 broker: None,
                 name,
             })

@@ -5,8 +5,8 @@ use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 use isrlab_sim::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, Effect, Impairment, LinkEnd, LinkSet, LinkSpec,
-    PartitionStart, Partitioner, ProducerSpec,
+    Arrivals, BrokerSpec, ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node, PartitionStart,
+    Partitioner, ProducerSpec,
 };
 
 fn spec_under(text: &str, profile: &str) -> ClusterSpec {
@@ -166,19 +166,19 @@ fn clones_have_names_partitions_and_links_of_their_own() {
         response_latency: constant(9),
         bandwidth: Some(10 << 20),
     };
-    let overrides: Vec<(&str, &LinkEnd)> = spec
+    let overrides: Vec<(&str, &Node)> = spec
         .links
         .overrides
         .iter()
         .map(|link| (link.name.as_str(), &link.client))
         .collect();
-    let clone = |name: &str| LinkEnd::Client(name.to_owned());
+    let clone = |name: &str| Node::Client(name.to_owned());
     let wanted = [
         ("slow", &clone("p-0")),
         ("slow", &clone("p-1")),
         ("slow", &clone("p-2")),
         ("exact", &clone("p-1")),
-        ("back", &LinkEnd::Broker(2)),
+        ("back", &Node::Broker(2)),
     ];
     assert_eq!(overrides, wanted, "in the order of the file");
     assert_eq!(

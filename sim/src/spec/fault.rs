@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{LinkEnd, Node, PartitionRef, ThrottleSide};
+use super::{Node, PartitionRef, ThrottleSide};
 use crate::engine::{SimDuration, SimTime};
 pub use crate::protocol::controller::kraft::ManualElection;
 use crate::protocol::value::{DURATION_PATTERN, Value, ValueError, parse_duration};
@@ -285,7 +285,7 @@ pub struct Restart {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkSet {
     /// Both directions of the connections from a client to brokers; `None` for any. Roles are not accepted.
-    Connections(Option<LinkEnd>, Option<Target>),
+    Connections(Option<Node>, Option<Target>),
     /// The messages between two groups of nodes, whichever has opened the connection.
     Between {
         /// The senders.
@@ -302,9 +302,9 @@ impl LinkSet {
     pub fn directions(&self, [client, server]: [&Node; 2]) -> [bool; 2] {
         match self {
             LinkSet::Connections(end, servers) => {
-                let is_client = end.as_ref().is_none_or(|end| end.is(client));
-                let is_server = matches!(server, Node::Broker(id) if servers.as_ref().is_none_or(|it| it.ids().contains(id)));
-                [is_client && is_server; 2]
+                let names = |id| servers.as_ref().is_none_or(|it| it.ids().contains(id));
+                let is_server = matches!(server, Node::Broker(id) if names(id));
+                [is_server && end.as_ref().is_none_or(|it| it == client); 2]
             }
             LinkSet::Between {
                 from,

@@ -17,7 +17,11 @@ mod validate;
 use serde::Serialize;
 
 pub use capacity::*;
-pub use fault::*;
+pub use fault::{
+    BrokerFault, BrokerRef, Command, Device, Effect, FailoverCause, FaultSpec, FaultTrigger,
+    Impairment, LinkSet, ManualElection, MessageKind, MirrorStop, PartitionAction, Reassignment,
+    Restart, Schedule, Stop, Target, Trigger, Wait, WriteFault,
+};
 pub use lag::*;
 pub use phases::TimerPhases;
 pub use storage::{Retention, StorageSpec};
@@ -687,31 +691,11 @@ pub struct LinkOverride {
     /// Its name in the scenario.
     pub name: String,
     /// The end that sends the requests.
-    pub client: LinkEnd,
+    pub client: Node,
     /// The broker that receives the requests; `None` for any.
     pub broker: Option<i32>,
     /// It replaces all settings of the default.
     pub link: LinkSpec,
-}
-
-/// The end of a link that sends requests.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LinkEnd {
-    /// The fetchers of this broker.
-    Broker(i32),
-    /// The producer or consumer of this name.
-    Client(String),
-}
-
-impl LinkEnd {
-    /// Whether it stands for this node.
-    pub fn is(&self, node: &Node) -> bool {
-        match (self, node) {
-            (LinkEnd::Broker(one), Node::Broker(other)) => one == other,
-            (LinkEnd::Client(one), Node::Client(other)) => one == other,
-            _ => false,
-        }
-    }
 }
 
 /// The latency and bandwidth of a link. Each connection delivers its messages in order.

@@ -4,7 +4,7 @@
 //! depend on the Kafka version or on several sections together, and faults that a program has built.
 
 use super::{
-    BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkEnd, LinkSpec,
+    BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkSpec, Node,
     REPLICAS_MAX, Target,
 };
 use crate::protocol::profile::FetchSizeRule;
@@ -110,7 +110,7 @@ impl ClusterSpec {
             .links
             .overrides
             .iter()
-            .filter(|other| matches!(other.client, LinkEnd::Broker(_)));
+            .filter(|other| matches!(other.client, Node::Broker(_)));
         let mut links = follower_overrides
             .map(|other| &other.link)
             .chain([&self.links.follower]);

@@ -15,8 +15,8 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Host, NodeEvent};
 use crate::spec::{
-    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, LinkEnd,
-    LinkSet, Node, PartitionAction, Stop, Target,
+    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, LinkSet, Node,
+    PartitionAction, Stop, Target,
 };
 
 /// A fault and its occurrences.
@@ -287,10 +287,7 @@ impl Cluster {
                     both_ways,
                 },
                 LinkSet::Connections(client, servers) => Scope::Links {
-                    from: client.map(|end| match end {
-                        LinkEnd::Broker(id) => vec![Node::Broker(id)],
-                        LinkEnd::Client(name) => vec![Node::Client(name)],
-                    }),
+                    from: client.map(|it| vec![it]),
                     to: servers.map(|_| ids.into_iter().map(Node::Broker).collect()),
                     both_ways: true,
                 },

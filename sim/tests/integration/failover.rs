@@ -291,7 +291,7 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
 fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
     let shutdown = |restart_after| stop(1, Stop::Shutdown, restart_after);
     let stall = Effect::Links(
-        LinkSet::Connections(Some(LinkEnd::Broker(1)), None),
+        LinkSet::Connections(Some(Node::Broker(1)), None),
         Impairment::Stall,
         ms(21_500),
     );

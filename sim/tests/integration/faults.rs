@@ -106,7 +106,7 @@ fn the_start_of_a_fault_depends_on_the_seed() {
 #[test]
 fn a_stalled_link_delivers_all_at_its_end() {
     let mut spec = one_partition("post-4485", 2, 30_000);
-    let link = LinkSet::Connections(Some(LinkEnd::Broker(2)), None);
+    let link = LinkSet::Connections(Some(Node::Broker(2)), None);
     spec.faults = vec![fault(
         Effect::Links(link, Impairment::Stall, ms(18_000)),
         2_000,
@@ -114,7 +114,7 @@ fn a_stalled_link_delivers_all_at_its_end() {
     let (log, summary) = run(&spec, 1, 0);
     assert_eq!((log.shrinks, log.expands.len()), (vec![(2, 15_000)], 1));
     assert_eq!(summary.exercised.faults, [("fault".to_owned(), 1)]);
-    let nothing = LinkSet::Connections(Some(LinkEnd::Broker(1)), None);
+    let nothing = LinkSet::Connections(Some(Node::Broker(1)), None);
     spec.faults = vec![fault(
         Effect::Links(nothing, Impairment::Stall, ms(18_000)),
         2_000,
@@ -130,7 +130,7 @@ fn a_stalled_link_delivers_all_at_its_end() {
 #[test]
 fn a_delayed_link_is_slower_for_a_while() {
     let mut spec = one_partition("post-4485", 1, 3_000);
-    let link = LinkSet::Connections(Some(LinkEnd::Client("p".into())), Some(1.into()));
+    let link = LinkSet::Connections(Some(Node::Client("p".into())), Some(1.into()));
     spec.faults = vec![fault(
         Effect::Links(link, Impairment::Delay(ms(20)), ms(1_000)),
         1_000,
@@ -232,7 +232,7 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
 fn a_connection_made_while_a_link_is_slow_is_slow_too() {
     let slow = |from: u64| {
         let mut spec = one_partition("kafka-2.6", 2, 20_000);
-        let link = LinkSet::Connections(Some(LinkEnd::Broker(1)), None);
+        let link = LinkSet::Connections(Some(Node::Broker(1)), None);
         let delay = Effect::Links(link, Impairment::Delay(ms(400)), ms(10_000));
         spec.faults = vec![
             election(2, 5_000),

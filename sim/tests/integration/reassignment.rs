@@ -102,7 +102,7 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
         ("kafka-3.9", vec![1, 4]),
     ] {
         let mut spec = cluster(profile);
-        let link = LinkSet::Connections(Some(LinkEnd::Broker(3)), None);
+        let link = LinkSet::Connections(Some(Node::Broker(3)), None);
         spec.faults = vec![
             named_fault(
                 "stalled",

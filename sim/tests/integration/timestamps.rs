@@ -7,7 +7,7 @@ use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
 use isrlab_sim::spec::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, LinkEnd, LinkSet, LinkSpec};
+use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node};
 use isrlab_sim::summary::RunSummary;
 
 use crate::common::{count_of, elect, every_ms, ms, named_fault, observe, one_partition};
@@ -237,7 +237,7 @@ fn lost_responses(max_in_flight: u32) -> ClusterSpec {
         "stall",
         1_000,
         Effect::Links(
-            LinkSet::Connections(Some(LinkEnd::Client("p".into())), None),
+            LinkSet::Connections(Some(Node::Client("p".into())), None),
             Impairment::Stall,
             SimDuration::from_secs(2),
         ),

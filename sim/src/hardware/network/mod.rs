@@ -22,8 +22,8 @@ use crate::event::SentMessage;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 use crate::spec::{
-    BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkEnd, LinkSet, LinkSpec, LinksSpec, Node,
-    RackLink, ReplicationSettings, ShareGroupSpec, Target,
+    BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkSet, LinkSpec, LinksSpec, Node, RackLink,
+    ReplicationSettings, ShareGroupSpec, Target,
 };
 
 const REQUESTS: usize = 0;
@@ -93,7 +93,7 @@ pub(crate) struct MessageId(pub u32);
 /// The end of a link that sends requests to a broker.
 struct Client {
     peer: Peer,
-    end: LinkEnd,
+    end: Node,
     /// The name of its random streams.
     actor: String,
     host: Host,
@@ -198,7 +198,7 @@ impl Network {
             };
             let client = Client {
                 peer,
-                end: LinkEnd::Client(name.clone()),
+                end: Node::Client(name.clone()),
                 actor: format!("{kind} {name}"),
                 host: network.transfers.add_client(peer, name, host_spec),
                 buffer: (buffer, setting),
@@ -219,7 +219,7 @@ impl Network {
     ) -> ConnectionId {
         let client = Client {
             peer,
-            end: LinkEnd::Client(group.name.clone()),
+            end: Node::Client(group.name.clone()),
             actor: format!("member {id} of {}", group.name),
             host: Host::default(),
             buffer: (group.client.consumer.receive_buffer, "receive.buffer.bytes"),
@@ -244,15 +244,9 @@ impl Network {
                 let matches = |link: &&RackLink| link.racks.as_ref().is_none_or(joins);
                 self.spec.racks.iter().find(matches)
             });
-        let (node, default) = match &client.end {
-            LinkEnd::Broker(id) => (
-                Node::Broker(*id),
-                between.map_or(self.spec.follower, |it| it.follower),
-            ),
-            LinkEnd::Client(name) => (
-                Node::Client(name.clone()),
-                between.map_or(self.spec.producer, |it| it.producer),
-            ),
+        let default = match client.peer {
+            Peer::Fetcher(..) => between.map_or(self.spec.follower, |it| it.follower),
+            _ => between.map_or(self.spec.producer, |it| it.producer),
         };
         let mut spec = self
             .spec
@@ -286,7 +280,7 @@ impl Network {
         let link = self.add(
             client.peer,
             broker,
-            [node, Node::Broker(id)],
+            [client.end.clone(), Node::Broker(id)],
             spec,
             &client.actor,
         );
@@ -369,7 +363,7 @@ impl Network {
             let script = self.brokers[follower].fetch_arrivals.clone();
             let client = Client {
                 peer: Peer::Fetcher(follower, index),
-                end: LinkEnd::Broker(id),
+                end: Node::Broker(id),
                 actor: format!("broker {id} fetcher {number}"),
                 host: self.transfers.brokers[follower].clone(),
                 buffer: (

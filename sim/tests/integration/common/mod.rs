@@ -134,7 +134,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
 pub(crate) fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> ClusterSpec {
     spec.links.overrides.push(LinkOverride {
         name: format!("of {broker}"),
-        client: LinkEnd::Broker(broker),
+        client: Node::Broker(broker),
         broker: None,
         link: round_trip(ms(millis)),
     });
