@@ -3,6 +3,7 @@
 //! [`Check::run`] builds the models that a [`Request`] describes, searches each, compares the results with the tables
 //! in `models/expected`, and returns [`Results`].
 
+pub(crate) mod budget;
 mod expected;
 mod results;
 mod search;

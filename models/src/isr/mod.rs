@@ -16,38 +16,27 @@
 //! say that it *keeps up*. A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Slot `n` is
 //! broker `n + 1`, as in the simulator.
 
-mod analysis;
-mod bound;
-mod budget;
+mod bounds;
 mod check;
-mod counter;
-mod coverage;
 mod custom;
-mod cycle;
-mod graph;
 mod model;
-mod monitor;
-mod scenario;
-mod schedule;
-mod selection;
+mod properties;
 mod setting;
 mod state;
 mod step;
-mod summary;
-mod verify;
 mod witness;
 
-pub use bound::{Bound, exact_bound};
-pub use budget::Budget;
+pub use crate::check::budget::Budget;
+pub use bounds::graph::Graph;
+pub use bounds::verify::{Mismatch, verify};
+pub use bounds::{Bound, exact_bound};
 pub use check::CHECK;
-pub use counter::Counter;
+pub use check::selection::settings;
 pub use custom::Custom;
-pub use graph::Graph;
-pub use scenario::{profile_of, scenario};
-pub use schedule::{Schedule, Snapshot, TimedEvent};
-pub use selection::settings;
+pub use properties::Counter;
 pub use setting::{Behaviour, LimitedReads, Setting, Start};
 pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};
 pub use step::{Action, Effect, Invariant, for_each_step, initial_states, is_enabled, step};
-pub use verify::{Mismatch, verify};
 pub use witness::Witness;
+pub use witness::scenario::{profile_of, scenario};
+pub use witness::schedule::{Schedule, Snapshot, TimedEvent};

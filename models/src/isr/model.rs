@@ -8,7 +8,7 @@ use isrlab_checker::trace::{Value, Variable};
 use isrlab_checker::{Describe, Indexed, PropertyInfo, indexed_properties};
 use stateright::{Model, Property};
 
-use super::counter::{Counter, Update};
+use super::properties::{Counter, Update};
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, for_each_action, initial_states, step};

@@ -11,7 +11,7 @@
 //! - The **start offset of the epoch** is dropped if the rule never reads it, or once every
 //!   follower has reached it.
 //!
-//! `analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
+//! `custom/analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
 
 use isrlab_sim::protocol::membership::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{

@@ -5,9 +5,9 @@
 
 use isrlab_sim::protocol::{Offset, ReplicaSet};
 
-use super::setting::{Setting, Start};
-use super::state::{Expanded, NOW, State, expand};
-use super::step::{Action, advance};
+use crate::isr::setting::{Setting, Start};
+use crate::isr::state::{Expanded, NOW, State, expand};
+use crate::isr::step::{Action, advance};
 
 /// An action other than a tick, with its time in the simulator and the states around it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,5 +1,8 @@
 //! A run that reaches the bound of a counter, and its story in Kafka's terms.
 
+pub(super) mod scenario;
+pub(super) mod schedule;
+
 use std::ops::Range;
 
 use isrlab_checker::trace::{Change, Message, Step, Trace, Value, Variable, ViolatedProperty};
@@ -7,8 +10,8 @@ use isrlab_sim::protocol::ReplicaSet;
 use itertools::Itertools;
 use strum::VariantNames;
 
-use super::counter::Counter;
-use super::schedule::{Schedule, Snapshot};
+use self::schedule::{Schedule, Snapshot};
+use super::properties::Counter;
 use super::setting::{Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect, step};

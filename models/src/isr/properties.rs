@@ -14,7 +14,7 @@ use isrlab_sim::spec::invariant::StateQuantity;
 
 use self::Counter::*;
 use super::custom::OwnInvariant;
-use super::monitor::{Status, statuses};
+use super::custom::invariant::{Status, statuses};
 use super::setting::{Behaviour, Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect};

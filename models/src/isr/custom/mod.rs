@@ -3,6 +3,10 @@
 //! The leader runs in milliseconds and records, so no expression is rewritten or rounded. The state
 //! counts ticks and *batches*, which are chosen so that every constant is a whole number of them.
 
+mod analysis;
+pub(super) mod coverage;
+pub(super) mod invariant;
+
 use std::hash::{Hash, Hasher};
 
 use isrlab_scenarios::{OwnRule, file};
@@ -12,7 +16,7 @@ use isrlab_sim::protocol::{Profile, TimeMs};
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use itertools::Itertools;
 
-use super::analysis::{Analysis, Compared, Threshold};
+use self::analysis::{Analysis, Compared, Threshold};
 use crate::error::CheckError;
 use crate::parameter::Values;
 

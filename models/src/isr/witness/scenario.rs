@@ -13,10 +13,10 @@ use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
 use isrlab_sim::spec::invariant::StateQuantity;
 
 use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot, TimedEvent};
-use super::setting::{Setting, Start};
-use super::state::UNKNOWN;
-use super::step::Action;
-use super::witness::{Witness, describe_action};
+use super::{Witness, describe_action};
+use crate::isr::setting::{Setting, Start};
+use crate::isr::state::UNKNOWN;
+use crate::isr::step::Action;
 use crate::replay::{ReplayError, timed_step};
 
 /// Returns the scenario of a witness, as TOML.

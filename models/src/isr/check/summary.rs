@@ -7,10 +7,10 @@ use isrlab_sim::protocol::IsrProfile::*;
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
-use super::counter::Counter;
-use super::setting::{Setting, Start};
 use crate::check::Results;
 use crate::check::summary::{enforced, passing, profiles_with};
+use crate::isr::properties::Counter;
+use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
 /// Returns the Kafka versions with a rule, or the rule of a version, short enough for the title of a column.

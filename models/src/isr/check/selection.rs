@@ -8,10 +8,10 @@ use isrlab_sim::protocol::{NewLeaderReset, Profile};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, iproduct};
 
-use super::counter::Counter;
-use super::custom::{Custom, MAX_TICKS};
-use super::setting::{Behaviour, LimitedReads, Setting, Start};
 use crate::error::CheckError;
+use crate::isr::custom::{Custom, MAX_TICKS};
+use crate::isr::properties::Counter;
+use crate::isr::setting::{Behaviour, LimitedReads, Setting, Start};
 use crate::parameter::{Values, in_range};
 
 /// Returns the settings that `check isr` searches for these values.

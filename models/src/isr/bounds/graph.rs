@@ -6,10 +6,10 @@
 use ahash::AHashMap;
 use isrlab_checker::StopReason;
 
-use super::budget::Budget;
-use super::setting::Setting;
-use super::state::State;
-use super::step::{Action, Effect, for_each_step, initial_states_within};
+use crate::check::budget::Budget;
+use crate::isr::setting::Setting;
+use crate::isr::state::State;
+use crate::isr::step::{Action, Effect, for_each_step, initial_states_within};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
@@ -22,13 +22,13 @@ pub(crate) struct Edge {
 /// All reachable states of a setting, indexed in breadth-first order, and all transitions.
 #[derive(Debug)]
 pub struct Graph {
-    pub(super) setting: Setting,
-    pub(super) states: Vec<State>,
+    pub(crate) setting: Setting,
+    pub(crate) states: Vec<State>,
     /// The number of initial states. They come first.
-    pub(super) initial: usize,
+    pub(crate) initial: usize,
     /// For each state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
-    pub(super) edges: Vec<Edge>,
+    pub(crate) edges: Vec<Edge>,
     /// For each state, its predecessor on a shortest path and the action from there. The entries of
     /// initial states are placeholders.
     parents: Vec<(u32, Action)>,
@@ -78,24 +78,24 @@ impl Graph {
         Ok(graph)
     }
 
-    pub(super) fn edges(&self, state: u32) -> &[Edge] {
+    pub(crate) fn edges(&self, state: u32) -> &[Edge] {
         let at = state as usize;
         &self.edges[self.first_edge[at] as usize..self.first_edge[at + 1] as usize]
     }
 
     /// Returns each edge with the index of the state that it leaves.
-    pub(super) fn all_edges(&self) -> impl Iterator<Item = (usize, &Edge)> {
+    pub(crate) fn all_edges(&self) -> impl Iterator<Item = (usize, &Edge)> {
         (0..self.states.len())
             .flat_map(|from| self.edges(from as u32).iter().map(move |edge| (from, edge)))
     }
 
     /// Returns the index in [`Graph::all_edges`] of a state's first edge.
-    pub(super) fn first_edge(&self, state: u32) -> usize {
+    pub(crate) fn first_edge(&self, state: u32) -> usize {
         self.first_edge[state as usize] as usize
     }
 
     /// Returns the initial state and the actions of a shortest path to a state.
-    pub(super) fn path_to(&self, state: u32) -> (State, Vec<Action>) {
+    pub(crate) fn path_to(&self, state: u32) -> (State, Vec<Action>) {
         let mut actions = Vec::new();
         let mut at = state;
         while at as usize >= self.initial {

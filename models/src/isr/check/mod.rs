@@ -1,6 +1,9 @@
 //! `isrlab check isr`: finds exact bounds by graph analysis, confirms them with stateright, and compares them with the
 //! documented ones.
 
+pub(super) mod selection;
+mod summary;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,18 +11,17 @@ use isrlab_checker::{Checker, PropertyReport, Report, StopReason, Verdict};
 use isrlab_sim::protocol::IsrProfile;
 use itertools::Itertools;
 
-use super::bound::{Bound, exact_bound};
-use super::budget::Budget;
-use super::counter::Counter;
-use super::coverage::RuleCoverage;
-use super::graph::Graph;
+use self::selection::settings;
+use super::bounds::graph::Graph;
+use super::bounds::verify::{Mismatch, verify};
+use super::bounds::{Bound, exact_bound};
+use super::custom::coverage::RuleCoverage;
 use super::model::IsrModel;
-use super::scenario::scenario;
-use super::selection::settings;
+use super::properties::Counter;
 use super::setting::{Behaviour, Setting, Start};
-use super::summary;
-use super::verify::{Mismatch, verify};
 use super::witness::Witness;
+use super::witness::scenario::scenario;
+use crate::check::budget::Budget;
 use crate::check::{
     Cell, Check, Comparison, Models, ProfileResult, Request, Results, Search, Sentence,
 };
@@ -31,7 +33,7 @@ use crate::text::capitalize;
 const OWN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The documented results: a row for each cell of `check isr --all`.
-const EXPECTED: &str = include_str!("../../expected/isr.csv");
+const EXPECTED: &str = include_str!("../../../expected/isr.csv");
 
 const PROFILE: &str = "\
 Check only this profile, or the rule and the lag time of a release such as kafka-3.9.1; repeatable \

@@ -4,14 +4,18 @@
 //! each state is a fixed point over the graph, and runs of any length are covered. A step *observes* a counter if the
 //! premise of its property is true. Only observed values count.
 
+mod cycle;
+pub(super) mod graph;
+pub(super) mod verify;
+
 use std::collections::VecDeque;
 
 use isrlab_checker::{StopReason, Verdict};
 
-use super::budget::Budget;
-use super::counter::{Counter, Update};
-use super::cycle::{Cycle, growing_cycle};
-use super::graph::Graph;
+use self::cycle::{Cycle, growing_cycle};
+use self::graph::Graph;
+use super::properties::{Counter, Update};
+use crate::check::budget::Budget;
 
 /// The largest value of a counter over all runs.
 #[derive(Clone, Debug, PartialEq, Eq)]

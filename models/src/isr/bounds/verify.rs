@@ -4,14 +4,14 @@
 use isrlab_checker::{PropertyReport, Report, Verdict, retrace};
 use itertools::Itertools;
 
-use super::bound::Bound;
-use super::budget::Budget;
-use super::counter::Counter;
+use super::Bound;
 use super::cycle::Cycle;
-use super::model::{IsrModel, Limit};
-use super::setting::Setting;
-use super::step::{Action, is_enabled, step};
-use super::witness::Witness;
+use crate::check::budget::Budget;
+use crate::isr::model::{IsrModel, Limit};
+use crate::isr::properties::Counter;
+use crate::isr::setting::Setting;
+use crate::isr::step::{Action, is_enabled, step};
+use crate::isr::witness::Witness;
 
 /// A disagreement with the graph analysis. It indicates a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

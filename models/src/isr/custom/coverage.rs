@@ -11,21 +11,21 @@ use isrlab_scenarios::OwnRule;
 use isrlab_sim::protocol::membership::{CaughtUp, Clause, FollowerView, IsrRule};
 use itertools::Itertools;
 
-use super::budget::Budget;
-use super::graph::Graph;
-use super::state::expand;
-use super::step::advance_with;
+use crate::check::budget::Budget;
+use crate::isr::bounds::graph::Graph;
+use crate::isr::state::expand;
+use crate::isr::step::advance_with;
 
 /// Decides as the user's rule does. At each decision it records all comparisons of the clause.
 #[derive(Debug)]
-pub(super) struct RuleCoverage {
+pub(crate) struct RuleCoverage {
     own: OwnRule,
     /// For each of [`OwnRule::comparisons`]: whether it has been false, and whether it has been true.
     seen: Vec<[AtomicBool; 2]>,
 }
 
 impl RuleCoverage {
-    pub(super) fn new(own: &OwnRule) -> Self {
+    pub(crate) fn new(own: &OwnRule) -> Self {
         RuleCoverage {
             own: own.clone(),
             seen: own.comparisons.iter().map(|_| Default::default()).collect(),
@@ -33,7 +33,7 @@ impl RuleCoverage {
     }
 
     /// Repeats the steps of a graph, if its search checks the guarantees of this rule.
-    pub(super) fn add(&self, graph: &Graph, budget: &Budget<'_>) -> Result<(), StopReason> {
+    pub(crate) fn add(&self, graph: &Graph, budget: &Budget<'_>) -> Result<(), StopReason> {
         let setting = &graph.setting;
         if setting.own_rule().map(IsrRule::name) != Some(self.name())
             || setting.own_invariant().is_some()
@@ -55,7 +55,7 @@ impl RuleCoverage {
     }
 
     /// Names each comparison that has not had both values.
-    pub(super) fn untested(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn untested(&self) -> impl Iterator<Item = String> {
         let comparisons = self.own.comparisons.iter().zip(&self.seen);
         let names = comparisons.filter_map(|((clause, comparison), seen)| {
             let reason = match seen.each_ref().map(|it| it.load(Relaxed)) {

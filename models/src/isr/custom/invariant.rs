@@ -5,13 +5,13 @@
 use isrlab_sim::protocol::{LeaderSettings, TimeMs};
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 
-use super::setting::Setting;
-use super::state::{State, expand};
-use super::step::Action;
+use crate::isr::setting::Setting;
+use crate::isr::state::{State, expand};
+use crate::isr::step::Action;
 
 /// The result of an invariant at one instant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Status {
+pub(crate) enum Status {
     /// The premise is false.
     Idle,
     Satisfied,
@@ -23,7 +23,7 @@ pub(super) enum Status {
 ///
 /// Only a tick takes time. All ages and constants are whole ticks, so its middle stands for all of
 /// it. That makes `>` and `>=` exact.
-pub(super) fn statuses(
+pub(crate) fn statuses(
     invariant: &Invariant,
     index: usize,
     setting: &Setting,

@@ -9,10 +9,10 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef, Reversed};
 
-use super::counter::Update;
 use super::graph::Graph;
-use super::state::State;
-use super::step::Action;
+use crate::isr::properties::Update;
+use crate::isr::state::State;
+use crate::isr::step::Action;
 
 /// A run that can repeat a cycle any number of times. Each round increases the counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
