@@ -88,7 +88,7 @@ def run(program, command, mutant="", exit_codes=(0, 1)):
 
 @functools.cache
 def documented_bounds_ms():
-    rows = read_csv(FOLDER / "../../models/expected/isr.csv")
+    rows = csv.reader((FOLDER / "../../models/expected/isr.csv").read_text().splitlines())
     return {(model, name): int(it[:-3]) for model, name, _, it in rows if it.endswith(" ms")}
 
 

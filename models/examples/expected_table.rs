@@ -9,20 +9,19 @@
 #[path = "../tests/integration/command.rs"]
 mod command;
 
-fn main() {
+fn main() -> csv::Result<()> {
     let results = command::results(&std::env::args().skip(1).collect::<Vec<_>>().join(" "));
+    let mut table = csv::Writer::from_writer(std::io::stdout());
     for cell in &results.matrix {
         let report = results.report(cell);
-        let depth = report
-            .depth
-            .map_or(String::new(), |depth| depth.to_string());
-        let length = cell
-            .counterexample_states
-            .map_or(String::new(), |states| format!(" {states}"));
-        let verdict = cell.verdict.name();
-        println!(
-            "{}; {}; {depth}; {}; {verdict};{length}",
-            report.model, report.distinct_states, cell.property
-        );
+        table.serialize((
+            &report.model,
+            report.distinct_states,
+            report.depth,
+            &cell.property,
+            cell.verdict,
+            cell.counterexample_states,
+        ))?;
     }
+    Ok(table.flush()?)
 }

@@ -5,6 +5,8 @@
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
 use itertools::Itertools;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 const TABLES: [&str; 4] = [
     include_str!("../../expected/cluster.csv"),
@@ -14,7 +16,7 @@ const TABLES: [&str; 4] = [
 ];
 
 /// One row of the table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct ExpectedResult {
     /// The model and its bound: [`Report::model`].
     pub model: String,
@@ -62,29 +64,12 @@ impl serde::Serialize for Comparison {
 
 /// Returns the rows of all tables.
 pub fn table() -> Vec<ExpectedResult> {
-    TABLES
-        .iter()
-        .flat_map(|table| table.lines().skip(1))
-        .map(|row| {
-            parse_row(row).unwrap_or_else(|| panic!("invalid row in models/expected: {row}"))
-        })
-        .collect()
+    TABLES.into_iter().flat_map(rows).collect()
 }
 
-fn parse_row(row: &str) -> Option<ExpectedResult> {
-    let [model, states, depth, property, verdict, counterexample] =
-        row.split(';').map(str::trim).collect_array()?;
-    Some(ExpectedResult {
-        model: model.to_owned(),
-        distinct_states: states.parse().ok()?,
-        depth: depth.parse().ok()?,
-        property: property.to_owned(),
-        verdict: verdict.parse().ok()?,
-        counterexample_states: match counterexample {
-            "" => None,
-            states => Some(states.parse().ok()?),
-        },
-    })
+pub(crate) fn rows<T: DeserializeOwned>(table: &str) -> Vec<T> {
+    let rows = csv::Reader::from_reader(table.as_bytes()).into_deserialize();
+    rows.try_collect().expect("invalid row in models/expected")
 }
 
 /// Whether the table has a violation of the property in a model with the same profile, and with no kind of fault

@@ -4,7 +4,7 @@
 //! in `models/expected`, and returns [`Results`].
 
 pub(crate) mod budget;
-mod expected;
+pub(crate) mod expected;
 mod results;
 mod search;
 pub(crate) mod summary;

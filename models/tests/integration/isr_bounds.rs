@@ -105,17 +105,14 @@ proptest! {
 #[ignore = "a large search: .ci/full searches"]
 fn the_documented_results_are_those_of_all_rules() {
     let results = results("isr --all");
-    let rows = results.matrix.iter().map(|cell| {
+    let mut table = csv::Writer::from_writer(Vec::new());
+    let mut write = |row: [&str; 4]| table.write_record(row).unwrap();
+    write(["model", "property", "verdict", "bound"]);
+    for cell in &results.matrix {
         let bound = cell.value.as_deref().into_iter().chain(cell.unit).join(" ");
-        let row = format!(
-            "{}; {}; {}; {bound}",
-            cell.model,
-            cell.property,
-            cell.verdict.name()
-        );
-        row.trim_end().to_owned() + "\n"
-    });
-    let table = "model; property; verdict; bound\n".to_owned() + &String::from_iter(rows);
+        write([&cell.model, &cell.property, cell.verdict.name(), &bound]);
+    }
+    let table = String::from_utf8(table.into_inner().unwrap()).unwrap();
     assert_data_eq!(table, snapbox::file!["../../expected/isr.csv"].raw());
 }
 

@@ -4,7 +4,7 @@
 pub(super) mod selection;
 mod summary;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{Checker, PropertyReport, Report, StopReason, Verdict};
@@ -22,6 +22,7 @@ use super::setting::{Behaviour, Setting, Start};
 use super::witness::Witness;
 use super::witness::scenario::scenario;
 use crate::check::budget::Budget;
+use crate::check::expected::rows;
 use crate::check::{
     Cell, Check, Comparison, Models, ProfileResult, Request, Results, Search, Sentence,
 };
@@ -33,7 +34,17 @@ use crate::text::capitalize;
 const OWN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The documented results: a row for each cell of `check isr --all`.
-const EXPECTED: &str = include_str!("../../../expected/isr.csv");
+static EXPECTED: LazyLock<Vec<ExpectedBound>> =
+    LazyLock::new(|| rows(include_str!("../../../expected/isr.csv")));
+
+#[derive(serde::Deserialize)]
+struct ExpectedBound {
+    model: String,
+    property: String,
+    verdict: Verdict,
+    /// Such as `15000 ms` or `unbounded`; empty if the counter has no unit.
+    bound: String,
+}
 
 const PROFILE: &str = "\
 Check only this profile, or the rule and the lag time of a release such as kafka-3.9.1; repeatable \
@@ -255,10 +266,9 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
 
 /// Whether the documented results have a violation of the property under the profile, in any setting.
 fn is_documented(profile: &str, property: &str) -> bool {
-    let (start, result) = (format!("{profile}, "), format!("; {property}; violated;"));
-    EXPECTED
-        .lines()
-        .any(|row| row.starts_with(&start) && row.contains(&result))
+    let start = format!("{profile}, ");
+    let mut rows = EXPECTED.iter().filter(|it| it.model.starts_with(&start));
+    rows.any(|it| it.property == property && it.verdict == Verdict::Violated)
 }
 
 /// Returns the bound of each counter, for the follower with the largest one. Adds the search to `coverage`.
@@ -380,18 +390,22 @@ impl Finding {
         });
         let is_finite = matches!(self.bound, Some(Bound::Exactly(_)));
         let unit = unit.filter(|_| is_finite).map(|(name, _)| name);
-        let key = format!("{setting}; {}; ", property.name);
+        let title = setting.to_string();
         let bound = value.iter().map(String::as_str).chain(unit).join(" ");
-        let actual = format!("{}; {bound}", self.verdict.name());
-        let expected = EXPECTED.lines().find_map(|row| row.strip_prefix(&key));
+        let expected = EXPECTED
+            .iter()
+            .find(|it| it.model == title && it.property == property.name);
         let comparison = match expected {
             _ if self.verdict == Verdict::Inconclusive => Comparison::Unfinished,
             _ if !results.survey => Comparison::NotInTable,
             None => Comparison::Changed("there is no documented result".to_owned()),
-            Some(expected) if expected == actual.trim_end() => Comparison::AsExpected,
-            Some(expected) => {
-                let [expected, actual] =
-                    [expected, &actual].map(|it| it.trim_end_matches([';', ' ']).replace(';', ":"));
+            Some(it) if it.verdict == self.verdict && it.bound == bound => Comparison::AsExpected,
+            Some(it) => {
+                let [expected, actual] = [
+                    [it.verdict.name(), &it.bound],
+                    [self.verdict.name(), &bound],
+                ]
+                .map(|parts| parts.iter().filter(|it| !it.is_empty()).join(": "));
                 Comparison::Changed(format!("expected {expected}, got {actual}"))
             }
         };
@@ -408,7 +422,7 @@ impl Finding {
         let witness = self.witness.clone();
         Cell {
             profile: setting.profile_name().to_owned(),
-            model: setting.to_string(),
+            model: title,
             is_documented: is_documented(setting.profile_name(), &property.name),
             value,
             unit,
