@@ -7,14 +7,10 @@ use itertools::Itertools;
 
 use crate::check::summary::{NO_FAULTS, guarantees};
 use crate::check::{Cell, Results};
+use crate::property::shared;
 use crate::text::listed;
 
-/// Describes a guarantee that runs check too.
-pub(crate) const fn guarantee(property: Property) -> PropertyInfo {
-    PropertyInfo::guarantee(property.name(), property.sentence(), property.premise())
-}
-
-pub(crate) const MONOTONE: PropertyInfo = guarantee(Property::LagMonotone);
+pub(crate) const MONOTONE: PropertyInfo = shared(Property::LagMonotone);
 
 pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
     "rise-is-real",

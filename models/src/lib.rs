@@ -16,6 +16,7 @@ mod lag_summary;
 mod macros;
 pub mod mirror_lag;
 pub mod parameter;
+mod property;
 mod replay;
 pub mod replication;
 pub mod share_lag;

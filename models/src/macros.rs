@@ -15,4 +15,24 @@ macro_rules! action_kinds_from_variants {
     };
 }
 
-pub(crate) use action_kinds_from_variants;
+/// Implements `property_info` and `conclusion` of [`isrlab_checker::Describe`], given a function that iterates over
+/// a model's [`PropertyDef`](crate::property::PropertyDef)s.
+macro_rules! describe_properties {
+    ($of:expr) => {
+        fn property_info(&self) -> Vec<isrlab_checker::PropertyInfo> {
+            $of(self).map(|property| property.info).collect()
+        }
+
+        fn conclusion(
+            &self,
+            property: usize,
+            path: &[isrlab_checker::trace::PathStep<Self::State, Self::Action>],
+        ) -> Vec<String> {
+            let [before, last] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
+            let property = $of(self).nth(property);
+            Vec::from_iter(property.map(|it| (it.explain)(self, before, last)))
+        }
+    };
+}
+
+pub(crate) use {action_kinds_from_variants, describe_properties};

@@ -1,8 +1,8 @@
 //! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Budget, Counter, Graph, Schedule, Setting, Snapshot, Start, TimedEvent,
-    Witness, exact_bound, scenario, verify,
+    Action, Behaviour, Budget, Graph, Schedule, Setting, Snapshot, Start, TimedEvent, Witness,
+    exact_bound, properties, scenario, verify,
 };
 use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::engine::SimTime;
@@ -135,7 +135,9 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                     ..Setting::of(rule).with_lag(lag)
                 };
                 let graph = Graph::explore(&setting, &Budget::unlimited()).expect("no limit");
-                let counters = Counter::ALL.into_iter().filter(|it| it.applies(&setting));
+                let counters = properties::ALL
+                    .into_iter()
+                    .filter(|it| it.applies_to(&setting));
                 let bounds = Vec::from_iter(
                     counters.map(|it| (it, exact_bound(&graph, it, &Budget::unlimited()).unwrap())),
                 );
@@ -149,7 +151,7 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                         replay_witness(witness),
                         [""; 0],
                         "{setting}: {}",
-                        witness.counter
+                        witness.counter.info.name
                     );
                     replayed += 1;
                 }

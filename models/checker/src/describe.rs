@@ -8,9 +8,7 @@ use std::hash::Hash;
 
 use stateright::{Expectation, Model, Property};
 
-use crate::property::{
-    Condition, Indexed, PropertyDef, PropertyInfo, PropertyResults, properties_of,
-};
+use crate::property::{Condition, PropertyInfo, PropertyResults, conditions, properties_of};
 use crate::trace::{PathStep, Variable};
 
 /// A [`Model`] whose states and actions stateright's search accepts.
@@ -128,22 +126,18 @@ pub fn variant_names<A: strum::VariantNames>() -> Vec<String> {
     A::VARIANTS.iter().map(|&name| name.to_owned()).collect()
 }
 
-/// Returns the properties of a model that evaluates all of them in one pass: see [`PropertyResults::condition`].
+/// Returns the properties of a model that overrides [`Describe::property_info`] and [`Describe::evaluate`].
 ///
 /// # Panics
 /// If the model describes more than [`MAX_PROPERTIES`](crate::MAX_PROPERTIES) properties.
-pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> {
-    properties_of(
-        model
-            .property_info()
-            .into_iter()
-            .enumerate()
-            .map(|(index, info)| PropertyDef {
-                info,
-                holds: M::condition_at(2 * index),
-                premise: M::condition_at(2 * index + 1),
-            }),
-    )
+pub fn indexed_properties<M: Describe>(model: &M) -> Vec<Property<M>> {
+    fn condition<M: Describe>(model: &M, index: usize, state: &M::State) -> bool {
+        let results = model.evaluate(state);
+        [results.premises, !results.violated][index % 2] >> (index / 2) & 1 == 1
+    }
+    let conditions: &[Condition<M>] = &conditions!(condition);
+    let infos = (0..).step_by(2).zip(model.property_info());
+    properties_of(infos.map(|(at, info)| (info, conditions[at], conditions[at + 1])))
 }
 
 /// The `[premise, holds]` conditions of each of [`Model::properties`], in the order of [`Describe::property_info`].

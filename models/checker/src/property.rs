@@ -58,30 +58,22 @@ impl PropertyInfo {
             kind: PropertyKind::Probe,
         }
     }
+
+    /// Replaces the premise.
+    pub const fn given(self, premise: &'static str) -> Self {
+        Self { premise, ..self }
+    }
 }
 
 /// A predicate on states, as stateright takes it.
 pub(crate) type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
-/// One row of a model's table of properties. Rows with the same [`PropertyInfo::premise`] need the same `premise`.
-pub struct PropertyDef<M: Model> {
-    /// Its texts in reports.
-    pub info: PropertyInfo,
-    /// Whether a state really tests the property.
-    pub premise: Condition<M>,
-    /// False in a violating state. It is also evaluated where the premise is false.
-    pub holds: Condition<M>,
-}
-
-/// Returns an `always` property for each row, and a `sometimes` property for each distinct premise.
-pub fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -> Vec<Property<M>> {
+/// Returns an `always` property for each `(info, premise, holds)`, and a `sometimes` property for each distinct premise.
+pub fn properties_of<M: Model>(
+    rows: impl IntoIterator<Item = (PropertyInfo, Condition<M>, Condition<M>)>,
+) -> Vec<Property<M>> {
     let mut properties: Vec<Property<M>> = Vec::new();
-    for PropertyDef {
-        info,
-        premise,
-        holds,
-    } in rows
-    {
+    for (info, premise, holds) in rows {
         properties.push(Property::always(info.name, holds));
         if properties
             .iter()
@@ -93,7 +85,19 @@ pub fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -
     properties
 }
 
-/// A model whose conditions are selected by an index. stateright only takes function pointers.
+/// Turns `fn(model, index, state)` into one [`Condition`] for each index. stateright only takes function pointers.
+macro_rules! conditions {
+    ($function:expr) => {
+        conditions!($function;
+            0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
+            32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63
+        )
+    };
+    ($function:expr; $($index:literal)*) => { [$(|model, state| $function(model, $index, state)),*] };
+}
+pub(crate) use conditions;
+
+/// A model whose conditions are selected by an index.
 pub trait Indexed: Model {
     /// Evaluates one condition. The model chooses what `index` means.
     fn condition(&self, index: usize, state: &Self::State) -> bool;
@@ -103,13 +107,7 @@ pub trait Indexed: Model {
     /// # Panics
     /// Unless `index` is below twice [`MAX_PROPERTIES`]: each property has a condition and a premise.
     fn condition_at(index: usize) -> Condition<Self> {
-        macro_rules! functions {
-            ($($index:literal)*) => { [$(|model, state| model.condition($index, state)),*] };
-        }
-        let functions: [Condition<Self>; 2 * MAX_PROPERTIES] = functions!(
-            0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
-            32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63
-        );
+        let functions: [Condition<Self>; 2 * MAX_PROPERTIES] = conditions!(Self::condition);
         assert!(
             index < functions.len(),
             "a model can have up to {MAX_PROPERTIES} properties"
@@ -136,16 +134,5 @@ impl PropertyResults {
             results.violated |= u32::from(violated) << bit;
         }
         results
-    }
-
-    /// Implements [`Indexed::condition`]. Index 2*i* is whether property *i* holds, and 2*i* + 1 is
-    /// its premise.
-    pub fn condition(self, index: usize) -> bool {
-        let bits = if index.is_multiple_of(2) {
-            !self.violated
-        } else {
-            self.premises
-        };
-        bits >> (index / 2) & 1 == 1
     }
 }

@@ -1,10 +1,10 @@
 //! Titles, variables and conclusions of counterexamples.
 
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
-use isrlab_checker::{Describe, Indexed, PropertyInfo, PropertyResults, variant_names};
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
-use isrlab_sim::protocol::properties::Property;
+use isrlab_sim::protocol::properties::partition::CANDIDATES_COMPLETE;
 use itertools::Itertools;
 use strum::IntoDiscriminant;
 
@@ -12,20 +12,13 @@ use super::bounds::Fault;
 use super::effects::Effect;
 use super::model::{Action, Cluster};
 use super::nodes::REPLICA;
-use super::properties::Guarantee;
 use super::step::{Step, follower_of, number};
 use super::story::{self, broker};
-use super::world::{Moment, State, bit_of_node_check};
+use super::world::{Guarantee, Moment, State, Violation, bit_of_node_check};
 use crate::text::capitalize;
 
 /// A livelock has no last step, so a story has only this many steps of a failed recovery.
 const RECOVERY_STEPS_MAX: usize = 12;
-
-impl Indexed for Cluster {
-    fn condition(&self, index: usize, state: &State) -> bool {
-        self.results(state).condition(index)
-    }
-}
 
 impl Describe for Cluster {
     const EVALUATES_IN_ONE_PASS: bool = true;
@@ -45,10 +38,7 @@ impl Describe for Cluster {
     }
 
     fn property_info(&self) -> Vec<PropertyInfo> {
-        self.guarantees
-            .iter()
-            .map(|it| it.info(&self.bounds))
-            .collect()
+        self.guarantees.iter().map(|it| it.info).collect()
     }
 
     fn evaluate(&self, state: &State) -> PropertyResults {
@@ -57,7 +47,7 @@ impl Describe for Cluster {
 
     fn was_checked(&self, property: usize) -> bool {
         let checked = *self.checked.lock().expect("no holder panics");
-        !self.guarantees[property].is_checked_by_nodes()
+        !matches!(self.guarantees[property].violation, Violation::Reported(_))
             || checked
                 .iter()
                 .any(|it| bit_of_node_check(&self.guarantees, it) == 1 << property)
@@ -156,8 +146,8 @@ impl Describe for Cluster {
         else {
             return Vec::new();
         };
-        let mut sentences = match self.guarantees[property] {
-            Guarantee::Common(Property::Recovers) => self.recovery_sentences(state),
+        let mut sentences = match self.guarantees[property].violation {
+            Violation::Stuck => self.recovery_sentences(state),
             _ => self.violation_sentences(property, &before.state, action),
         };
         let steps = path.iter().filter_map(|it| it.action.as_ref()).join(",");
@@ -284,12 +274,10 @@ fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
     let view = state.nodes.view();
     let records = (1..).zip(&state.ledger.records);
     records
-        .filter(|(_, it)| {
-            it.is_committed && it.is_guaranteed() != (guarantee == Guarantee::NothingIsLost)
-        })
+        .filter(|(_, it)| it.is_committed)
         .find_map(|(number, record)| {
-            let problem = match guarantee {
-                Guarantee::CandidatesComplete => {
+            let problem = match guarantee.violation {
+                _ if guarantee.info.name == CANDIDATES_COMPLETE && record.is_guaranteed() => {
                     let id = BrokerId(view.incomplete_candidate(record.id)? as u16);
                     let condition = if state.nodes.partition().replicas.contains(&id) {
                         ""
@@ -298,13 +286,7 @@ fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
                     };
                     format!("{} can be elected without it{condition}", broker(id))
                 }
-                Guarantee::Common(Property::AcknowledgedIsKept) if !record.is_acknowledged => {
-                    return None;
-                }
-                Guarantee::Common(Property::AcknowledgedIsKept | Property::ReadIsKept)
-                | Guarantee::NothingIsLost
-                    if view.is_lost(record.id) =>
-                {
+                Violation::Loss(covers) if covers(record) && view.is_lost(record.id) => {
                     let is_stored = (0..view.replicas.len()).any(|slot| view.has(slot, record.id));
                     (if is_stored {
                         "the leader lacks it"

@@ -10,6 +10,7 @@ mod bounds;
 mod choices;
 mod describe;
 mod effects;
+mod ledger;
 mod model;
 mod nodes;
 mod properties;

@@ -10,17 +10,18 @@ use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{Body, Broker};
-use isrlab_sim::protocol::properties::{Property, PropertySet};
+use isrlab_sim::protocol::properties::PropertySet;
 use itertools::Itertools;
 use stateright::Model;
 
 use super::bounds::{Bounds, Budget, Fault};
 use super::choices::Choices;
+use super::ledger::Ledger;
 use super::nodes::{Handlers, REPLICA, message};
-use super::properties::{Guarantee, Ledger};
+use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{Channel, Lane, Step, brokers_of};
-use super::world::{Envelope, Moment, Run, State};
+use super::world::{Envelope, Guarantee, Moment, Run, State, Violation};
 use crate::error::CheckError;
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
@@ -65,7 +66,7 @@ impl Cluster {
     pub(crate) fn new(bounds: Bounds) -> Self {
         Cluster {
             handlers: Handlers::new(&bounds),
-            guarantees: Guarantee::all(&bounds),
+            guarantees: properties::of(&bounds),
             script: None,
             checked: Arc::default(),
             bounds,
@@ -316,43 +317,15 @@ impl Cluster {
     }
 
     pub(crate) fn results(&self, state: &State) -> PropertyResults {
-        let State { nodes, ledger, .. } = state;
-        let records = || ledger.records.iter().filter(|it| it.is_guaranteed());
-        let had_fault = state.budget.faults < self.bounds.budget.faults;
         PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
-            let premise = match guarantee {
-                Guarantee::Common(Property::AcknowledgedIsKept) => {
-                    records().any(|it| it.is_acknowledged)
+            let premise = (guarantee.premise)(&self.bounds, state);
+            let is_violated = match guarantee.violation {
+                Violation::Stuck => {
+                    premise && self.failed_recovery(state, &mut |_, _| ()).is_some()
                 }
-                Guarantee::Common(Property::ReadIsKept) | Guarantee::CandidatesComplete => {
-                    records().any(|it| it.is_committed)
-                }
-                Guarantee::Common(Property::LogsAgree) => {
-                    let logs = nodes.brokers.iter().map(|it| it.replica(REPLICA).log());
-                    ledger.logs_must_agree() && logs.filter(|it| it.high_watermark > 0).count() > 1
-                }
-                Guarantee::Common(Property::Recovers) => {
-                    // In other states the search delivers the late messages, and checks the result.
-                    let may_stay_late = state.is_endless || state.budget.delays.is_none();
-                    let is_quiet = had_fault && (may_stay_late || state.delayed().next().is_none());
-                    let is_stuck = || self.failed_recovery(state, &mut |_, _| ()).is_some();
-                    return (is_quiet, is_quiet && is_stuck());
-                }
-                Guarantee::Common(Property::ReassignedInSync) => {
-                    let is_added = |it: &BrokerId| it.0 >= u16::from(self.bounds.replicas);
-                    !nodes.partition().is_reassigning()
-                        && nodes.partition().replicas.iter().any(is_added)
-                }
-                Guarantee::Common(Property::OneLeaderPerEpoch) => {
-                    nodes.partition().leader_epoch > 0
-                }
-                Guarantee::NothingIsLost => ledger.records.iter().any(|it| it.is_committed),
-                Guarantee::RecoveryQuorum => {
-                    nodes.partition().partition_epoch > 0 && !ledger.is_reconfigured
-                }
-                _ => had_fault || !ledger.records.is_empty(),
+                _ => state.violated >> bit & 1 == 1,
             };
-            (premise, state.violated >> bit & 1 == 1)
+            (premise, is_violated)
         }))
     }
 }

@@ -1,16 +1,18 @@
 //! The state of the cluster, and the network that carries one step's messages.
 
+use isrlab_checker::PropertyInfo;
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::{Body, Message};
+use isrlab_sim::protocol::properties::partition::PartitionView;
 use isrlab_sim::protocol::properties::{Property, PropertySet};
 use smallvec::SmallVec;
 
-use super::bounds::Budget;
+use super::bounds::{Bounds, Budget};
 use super::choices::Choices;
 use super::effects::Effect;
+use super::ledger::{Ledger, Record};
 use super::nodes::{Handlers, Input, Nodes, REPLICA, message};
-use super::properties::{Guarantee, Ledger};
 use super::shared::Shared;
 use super::step::{Channel, Lane, Step};
 
@@ -42,7 +44,45 @@ pub(crate) struct State {
     pub(crate) position: u32,
 }
 
+/// One of the model's [`properties`](super::properties).
+#[derive(Clone, Copy)]
+pub(crate) struct Guarantee {
+    pub info: PropertyInfo,
+    pub applies: bool,
+    pub premise: fn(&Bounds, &State) -> bool,
+    pub violation: Violation,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Violation {
+    /// This condition is true after some handler.
+    Moment(fn(&State, &PartitionView<'_>) -> bool),
+    /// Such a committed record is lost after some handler.
+    Loss(fn(&Record) -> bool),
+    /// A node's own check of this property fails. `None` stands for all that no earlier guarantee names.
+    Reported(Option<Property>),
+    /// The premise is true, and restarts and timers never make the partition healthy.
+    Stuck,
+}
+
 impl State {
+    /// Notes the records that are committed now, and the guarantees that this moment violates.
+    pub(crate) fn check(&mut self, guarantees: &[Guarantee]) {
+        let view = self.nodes.view();
+        self.ledger.note_commits(&view);
+        let records = self.ledger.records.iter();
+        let lost = records.filter(|it| it.is_committed && view.is_lost(it.id));
+        let has_loss = lost.clone().next().is_some();
+        for (bit, guarantee) in guarantees.iter().enumerate() {
+            let is_violated = match guarantee.violation {
+                Violation::Moment(condition) => condition(self, &view),
+                Violation::Loss(covers) if has_loss => lost.clone().any(covers),
+                _ => continue,
+            };
+            self.violated |= u32::from(is_violated) << bit;
+        }
+    }
+
     pub(crate) fn delayed(&self) -> impl Iterator<Item = &Envelope> {
         self.in_flight.iter().filter(|it| it.is_delayed)
     }
@@ -174,16 +214,13 @@ impl Run<'_> {
         let outcome = outcomes.get(race.unwrap_or(0))?;
         self.state.nodes.apply(outcome);
         outcome.effects.iter().for_each(|effect| self.apply(effect));
-        let state = &mut self.state;
-        state.ledger.check(&state.nodes, |it| {
-            state.violated |= bit(self.guarantees, it).unwrap_or(0)
-        });
+        self.state.check(self.guarantees);
         if let Some(moments) = &mut self.moments {
             moments.push(Moment::Handled {
                 input,
                 race,
                 effects: outcome.effects.clone(),
-                state: Box::new(state.clone()),
+                state: Box::new(self.state.clone()),
             });
         }
         Some(())
@@ -256,13 +293,11 @@ impl Run<'_> {
     }
 }
 
-fn bit(all: &[Guarantee], guarantee: Guarantee) -> Option<u32> {
-    Some(1 << all.iter().position(|it| *it == guarantee)?)
-}
-
 /// Returns the bit of the guarantee that stands for a node's check of a property.
 pub(super) fn bit_of_node_check(all: &[Guarantee], property: Property) -> u32 {
-    bit(all, Guarantee::Common(property))
-        .or(bit(all, Guarantee::NodeChecks))
-        .expect("every model has node-checks")
+    let index = all.iter().position(|it| match it.violation {
+        Violation::Reported(named) => named.is_none_or(|it| it == property),
+        _ => false,
+    });
+    1 << index.expect("every model has node-checks")
 }

@@ -1,5 +1,7 @@
 //! The ISR rules before and after KAFKA-4485 in discrete time, with exact bounds for runs of any length.
 //!
+//! Start with [`properties`] and `model.rs`. A check has these stages:
+//!
 //! 1. A [`Setting`] describes one leader with its followers. Its [`State`] is finite. Each [`step`](step()) expands it
 //!    into the protocol's own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader), and compresses it again.
 //! 2. A [`Graph`] holds all reachable states.
@@ -18,9 +20,10 @@
 
 mod bounds;
 mod check;
+mod counter;
 mod custom;
 mod model;
-mod properties;
+pub mod properties;
 mod setting;
 mod state;
 mod step;
@@ -32,9 +35,9 @@ pub use bounds::verify::{Mismatch, verify};
 pub use bounds::{Bound, exact_bound};
 pub use check::CHECK;
 pub use check::selection::settings;
-pub use custom::Custom;
-pub use properties::Counter;
-pub use setting::{Behaviour, LimitedReads, Setting, Start};
+pub use counter::Counter;
+pub use custom::invariant::OWN;
+pub use setting::{Behaviour, Custom, LimitedReads, Setting, Start};
 pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};
 pub use step::{Action, Effect, Invariant, for_each_step, initial_states, is_enabled, step};
 pub use witness::Witness;

@@ -1,411 +1,314 @@
-//! The properties of the ISR model. Each is a limit on a counter along a run.
+//! The properties that `isrlab check isr` checks for each ISR rule.
 //!
-//! KAFKA-4485 promises two guarantees for the rule that it proposes:
+//! KAFKA-4485 reports that a leader removes a follower that keeps up. That violates [`STAYS_IN_ISR`]. The ticket
+//! proposes a new rule with two promises: [`G1`] and [`G2`]. The other properties check that a rule does no other
+//! harm, such as keeping a stopped follower forever. `docs/findings/isr.md` has the results.
 //!
-//! - **G1**: the log end of an ISR member was at or above the high watermark at some moment within the last lag time.
-//! - **G2**: if a follower is outside the ISR, the end of its fetches has not reached the leader's log end for longer
-//!   than the lag time.
-
-use std::fmt;
+//! Each property is a limit on a [`Counter`], which each step updates. `violated_if(a).given(b)` says that `a` never
+//! happens when the *premise* `b` is true. `ticks_while(a)` measures how long `a` lasts.
+//!
+//! A violated *guarantee* fails the check, and a *probe* only answers a question. Simulations check a *shared*
+//! guarantee too, so its name and sentence are in [`Property`].
+//!
+//! Broker 1 is the leader, and "the follower" is broker 2. The *lag time* is `replica.lag.time.max.ms`. Offsets are
+//! distances below the leader's log end offset: 0 is the log end, and a larger value is further behind.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::{Property, Subject};
-use isrlab_sim::spec::invariant::StateQuantity;
 
-use self::Counter::*;
-use super::custom::OwnInvariant;
-use super::custom::invariant::{Status, statuses};
-use super::setting::{Behaviour, Setting, Start};
-use super::state::State;
-use super::step::{Action, Effect};
+use super::counter::{Counter, DEFAULTS, Limit, Step, Update, violated_if};
+use super::setting::Setting;
+use super::step::Action;
+use crate::property::shared;
+use crate::text::counted;
 
-/// A number along a run, which a property limits. The built-in ones are about the first follower.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Counter {
-    /// 1 if an established leader removes a follower that has always kept up.
-    StaysInIsr,
-    /// 1 if a step violates an [`Invariant`](super::Invariant).
-    HasCommitted,
-    /// 1 if an append or an advancing fetch leaves the high watermark too low.
-    HighWatermarkAdvances,
-    /// 1 if lag in records rises without an append, or lag in time rises faster than the clock.
-    Monotone,
-    /// Ticks since the real log end of this ISR member was at or above the high watermark.
+/// The built-in properties, in the order of the results.
+pub const ALL: [&Counter; 16] = [
+    STAYS_IN_ISR,
+    HAS_COMMITTED,
+    HIGH_WATERMARK_ADVANCES,
+    MONOTONE,
     G1,
-    /// Consecutive ticks that it is in the ISR, lacks records and does not fetch.
-    LeavesIsr,
-    /// Consecutive ticks with an append in which the high watermark stands still, and no follower
-    /// that may hold it back fetches. It is about both followers.
-    ///
-    /// After a few fetches a follower is past a high watermark that stands still. So fetches cannot
-    /// hide a stall without end.
-    CommitsResume,
-    /// Consecutive ticks outside the ISR, after the fetch from which it keeps up.
-    RejoinsIsr,
-    /// The number of its removals after that fetch.
-    NoFlapping,
-    /// The age in ticks of the oldest record that this ISR member lacks.
-    G1Strict,
-    /// While it is outside the ISR: the ticks until its last read up to the log end is older than the lag time.
+    LEAVES_ISR,
+    COMMITS_RESUME,
+    REJOINS_ISR,
+    NO_FLAPPING,
+    G1_STRICT,
     G2,
-    /// The same at a removal.
-    G2AtRemoval,
-    /// As [`Counter::StaysInIsr`], after an election.
-    NewLeader,
-    /// 1 if its next fetch would add it to the ISR right after its removal.
-    NoInstantRejoin,
-    /// Ticks without appends until the leader knows that a follower that keeps up has all records.
-    LagDrains,
-    /// Consecutive ticks with uncommitted records while the leader is the only ISR member.
-    CommitsAlone,
-    /// The user's invariant in the setting, for the follower with this index. With `within`: consecutive
-    /// ticks with the premise and without the condition. Otherwise 1 if that ever happens.
-    Own(u8),
-}
+    G2_AT_REMOVAL,
+    NEW_LEADER,
+    NO_INSTANT_REJOIN,
+    LAG_DRAINS,
+    COMMITS_ALONE,
+];
 
-/// The effect of a step on a counter. A larger value never leads to a smaller result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Update {
-    Keep,
-    Increment,
-    /// Stops at 0.
-    Decrement,
-    Set(u8),
-}
+/// The bug of KAFKA-4485. The old rule only counts a fetch that starts at the leader's log end. With an append
+/// before each fetch none does, so the leader removes a follower that reads every record.
+pub const STAYS_IN_ISR: &Counter = &Counter {
+    info: shared(Property::StaysInIsr).given("broker 2 keeps up"),
+    applies: |setting| setting.is_established() && !setting.may_stop(),
+    update: |step| violated_if(step.effect.removed).given(step.keeps_up()),
+    explain: |end| {
+        let gap = end.setting.time(end.setting.gap);
+        format!("broker 2 is outside the ISR, although it fetches at least every {gap}")
+    },
+    harm: Some("remove a follower that keeps up"),
+    ..DEFAULTS
+};
 
-impl Update {
-    pub(crate) fn apply(self, value: u16) -> u16 {
-        match self {
-            Update::Keep => value,
-            Update::Increment => value.saturating_add(1),
-            Update::Decrement => value.saturating_sub(1),
-            Update::Set(value) => value.into(),
-        }
+/// The ticket's first promise limits how long an ISR member can lack a committed record.
+pub const G1: &Counter = &Counter {
+    info: shared(Property::G1).given("broker 2 is in the ISR"),
+    update: |step| {
+        let lacks_committed = step.follower().actual_leo > step.after.high_watermark;
+        step.ticks_while(lacks_committed).given(step.in_isr())
+    },
+    limit: Limit::LagTime,
+    explain: |end| end.lasted("broker 2 is in the ISR, and has been below the high watermark"),
+    ..DEFAULTS
+};
+
+/// The ticket's second promise. No rule keeps it, because joining depends on where a fetch starts, not where it ends.
+pub const G2: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "g2",
+        "a follower outside the ISR has not read to the log end within the last lag time",
+        "broker 2 is outside the ISR",
+    ),
+    applies: Setting::may_stop,
+    // The follower of an established leader has just read to the log end.
+    initial: |setting| u16::from(setting.is_established()) * u16::from(setting.lag + 1),
+    update: |step| until_read_expires(step).given(!step.in_isr()),
+    explain: |end| {
+        let tick = end.tick + u32::from(end.value) - u32::from(end.setting.lag + 1);
+        let time = end.setting.time(tick);
+        format!("broker 2 is outside the ISR, although it read to the log end at {time}")
+    },
+    ..DEFAULTS
+};
+
+/// Counts down the ticks until the follower's last read to the log end is older than the lag time.
+fn until_read_expires(step: &Step<'_>) -> Update {
+    match step.action {
+        _ if step.effect.reached_leo => Update::Set(step.setting.lag + 1),
+        Action::Tick => Update::Decrement,
+        _ => Update::Keep,
     }
 }
 
-impl Counter {
-    /// The built-in counters, in the order of the results.
-    pub const ALL: [Counter; 16] = [
-        StaysInIsr,
-        HasCommitted,
-        HighWatermarkAdvances,
-        Monotone,
-        G1,
-        LeavesIsr,
-        CommitsResume,
-        RejoinsIsr,
-        NoFlapping,
-        G1Strict,
-        G2,
-        G2AtRemoval,
-        NewLeader,
-        NoInstantRejoin,
-        LagDrains,
-        CommitsAlone,
-    ];
+/// The part of [`G2`] that the ticket's rule keeps. The rule that Kafka merged does not.
+pub const G2_AT_REMOVAL: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "g2-at-removal",
+        "G2 holds at the moment when an established leader removes a follower",
+        "broker 2 is removed",
+    ),
+    applies: |setting| setting.is_established() && setting.may_stop(),
+    update: |step| until_read_expires(step).given(step.effect.removed),
+    ..*G2
+};
 
-    /// Whether a check only has it with `--all`, or if an option names it.
-    pub(super) fn is_optional(self) -> bool {
-        matches!(self, NoInstantRejoin | LagDrains | CommitsAlone)
-    }
+/// A stronger reading of [`G1`]. No rule keeps it, because the ISR check only runs periodically.
+pub const G1_STRICT: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "g1-strict",
+        "under an established leader, no member lacks a record older than the lag time",
+        "broker 2 is in the ISR",
+    ),
+    // The state lacks the age of records from before an election, and of those that a limited read leaves.
+    applies: |setting| setting.is_established() && setting.may_stop() && setting.reads.is_none(),
+    update: |step| step.ticks_while(step.lags_in_isr()).given(step.in_isr()),
+    limit: Limit::LagTime,
+    explain: |end| {
+        let age = end.setting.time(end.value);
+        format!("broker 2 is in the ISR, and lacks a record that is {age} old")
+    },
+    ..DEFAULTS
+};
 
-    /// Whether it needs fetches that read to the log end. With limited reads, the state lacks the age
-    /// of unread records, and a stopped follower also stops the producer.
-    pub(super) fn needs_full_reads(self) -> bool {
-        matches!(self, G1Strict | CommitsResume)
-    }
+/// [`STAYS_IN_ISR`] after an election.
+pub const NEW_LEADER: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "new-leader",
+        "a new leader never removes a follower that keeps up",
+        "broker 2 keeps up",
+    ),
+    applies: |setting| !setting.is_established() && !setting.may_stop(),
+    harm: None,
+    ..*STAYS_IN_ISR
+};
 
-    /// Returns the user's invariant in a setting, for the first follower.
-    pub fn own(setting: &Setting) -> Option<Counter> {
-        setting.own_invariant().map(|_| Own(0))
-    }
+/// Makes it safe to elect any ISR member. It covers each [`Invariant`](super::Invariant).
+pub const HAS_COMMITTED: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "has-committed",
+        "members have all committed records, none joins below the HW, and the HW never falls",
+        "a step was taken",
+    ),
+    update: |step| violated_if(step.effect.violated.is_some()).given(true),
+    explain: |end| {
+        let invariant = end.effect.violated.expect("it set the counter").sentence();
+        format!("the last step has broken the invariant \"{invariant}\"")
+    },
+    ..DEFAULTS
+};
 
-    /// Returns the counter for each follower that it must be checked for.
-    pub(super) fn for_each_follower(self, setting: &Setting) -> Vec<Counter> {
-        match self.invariant(setting) {
-            Some(own) if own.reads(StateQuantity::is_of_follower) => {
-                Vec::from_iter((0..setting.followers).map(Own))
+/// Finds a leader that commits too late.
+const HIGH_WATERMARK_ADVANCES: &Counter = &Counter {
+    info: shared(Property::HighWatermarkAdvances),
+    is_promised: |it| Property::HighWatermarkAdvances.applies(&Subject::of(&it.profile())),
+    update: |step| {
+        violated_if(step.effect.advances == Some(false)).given(step.effect.advances.is_some())
+    },
+    explain: |_| "the high watermark is below every replica that it may wait for".into(),
+    ..DEFAULTS
+};
+
+const MONOTONE: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "monotone",
+        "lag in records only rises by appends, and lag in time only with the clock",
+        "a step was taken",
+    ),
+    update: |step| violated_if(step.effect.lag_rose).given(true),
+    explain: |_| "a follower's lag has risen without an append, or faster than the clock".into(),
+    ..DEFAULTS
+};
+
+/// Rejects the trivial fix, which is to remove no follower.
+pub const LEAVES_ISR: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "leaves-isr",
+        "a member that stops fetching and lacks records leaves within a bounded time",
+        "broker 2 may stop fetching, is in the ISR and lacks records",
+    ),
+    applies: Setting::may_stop,
+    update: |step| {
+        let is_behind = step.lags_in_isr() && !step.keeps_up();
+        let fetches = matches!(step.action, Action::Fetch(1) | Action::Return(1));
+        step.ticks_while(is_behind && !fetches).given(is_behind)
+    },
+    limit: Limit::FiniteTime,
+    explain: |end| end.lasted("broker 2 is in the ISR, and has lacked records without fetching"),
+    harm: Some("keep a stopped follower in the ISR forever"),
+    ..DEFAULTS
+};
+
+/// Covers both followers. A fetch of one that may hold the high watermark back restarts the count. That cannot hide
+/// an endless stall, because after a few fetches the follower is past the high watermark.
+const COMMITS_RESUME: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "commits-resume",
+        "while appends continue, a stopped follower delays commits only for a bounded time",
+        "a tick with an append ends, and the ISR has enough members",
+    ),
+    applies: |setting| {
+        let has_spare_member = setting.members_to_commit() <= setting.followers.into();
+        // With limited reads, a stopped follower also stops the producer.
+        setting.may_stop() && has_spare_member && setting.reads.is_none()
+    },
+    update: |step @ Step { before, after, .. }| {
+        let restarts = match step.action {
+            Action::Tick => !before.appended,
+            Action::Fetch(slot) | Action::Return(slot) => {
+                before.followers[usize::from(slot) - 1].known_leo >= before.high_watermark
             }
-            _ => vec![self],
-        }
-    }
-
-    /// Returns the user's invariant, if this is its counter.
-    pub(super) fn invariant(self, setting: &Setting) -> Option<&OwnInvariant> {
-        setting.own_invariant().filter(|_| matches!(self, Own(_)))
-    }
-
-    /// Returns the name of its property in results.
-    pub fn name_in(self, setting: &Setting) -> &str {
-        self.invariant(setting)
-            .map_or(self.name(), |own| &own.invariant.name)
-    }
-
-    /// Returns the sentence of its property in results.
-    pub(super) fn statement_in(self, setting: &Setting) -> &str {
-        self.invariant(setting)
-            .map_or(self.info().statement, |own| &own.invariant.text)
-    }
-
-    /// Returns the name of its property in stateright. That must be static, so the user's invariants share one.
-    pub(crate) fn name(self) -> &'static str {
-        self.info().name
-    }
-
-    /// Returns the name, the sentence and the premise of its property in stateright.
-    pub(crate) fn info(self) -> PropertyInfo {
-        const IN_ISR: &str = "broker 2 is in the ISR";
-        const KEEPS_UP: &str = "broker 2 keeps up";
-        const REMOVED: &str = "broker 2 is removed";
-        const STEP: &str = "a step was taken";
-        let (guarantee, probe) = (PropertyInfo::guarantee, PropertyInfo::probe);
-        let shared = |it: Property, premise| guarantee(it.name(), it.sentence(), premise);
-        match self {
-            StaysInIsr => shared(Property::StaysInIsr, KEEPS_UP),
-            HasCommitted => guarantee(
-                "has-committed",
-                "members have all committed records, none joins below the HW, and the HW never falls",
-                STEP,
-            ),
-            HighWatermarkAdvances => shared(
-                Property::HighWatermarkAdvances,
-                Property::HighWatermarkAdvances.premise(),
-            ),
-            Monotone => guarantee(
-                "monotone",
-                "lag in records only rises by appends, and lag in time only with the clock",
-                STEP,
-            ),
-            G1 => shared(Property::G1, IN_ISR),
-            LeavesIsr => guarantee(
-                "leaves-isr",
-                "a member that stops fetching and lacks records leaves within a bounded time",
-                "broker 2 may stop fetching, is in the ISR and lacks records",
-            ),
-            CommitsResume => guarantee(
-                "commits-resume",
-                "while appends continue, a stopped follower delays commits only for a bounded time",
-                "a tick with an append ends, and the ISR has enough members",
-            ),
-            RejoinsIsr => guarantee(
-                "rejoins-isr",
-                "a follower that keeps up again returns within a bounded time",
-                "broker 2 keeps up outside the ISR",
-            ),
-            NoFlapping => guarantee(
-                "no-flapping",
-                "a follower that keeps up again is removed a bounded number of times",
-                KEEPS_UP,
-            ),
-            G1Strict => probe(
-                "g1-strict",
-                "under an established leader, no member lacks a record older than the lag time",
-                IN_ISR,
-            ),
-            G2 => probe(
-                "g2",
-                "a follower outside the ISR has not read to the log end within the last lag time",
-                "broker 2 is outside the ISR",
-            ),
-            G2AtRemoval => probe(
-                "g2-at-removal",
-                "G2 holds at the moment when an established leader removes a follower",
-                REMOVED,
-            ),
-            NewLeader => probe(
-                "new-leader",
-                "a new leader never removes a follower that keeps up",
-                KEEPS_UP,
-            ),
-            NoInstantRejoin => probe(
-                "no-instant-rejoin",
-                "a fetch right after a removal does not undo it",
-                REMOVED,
-            ),
-            LagDrains => probe(
-                "lag-drains",
-                "without appends, the lag of a follower that keeps up reaches 0 within a bounded time",
-                KEEPS_UP,
-            ),
-            CommitsAlone => probe(
-                "commits-alone",
-                "a leader that is alone in the ISR commits all its records within a bounded time",
-                "the leader is alone in the ISR",
-            ),
-            Own(_) => guarantee("invariant", "the invariant holds", "its premise holds"),
-        }
-    }
-
-    /// Returns the largest value that satisfies the property; `None` if any bound does.
-    pub(crate) fn limit(self, setting: &Setting) -> Option<u16> {
-        match self {
-            G1 | G1Strict => Some(setting.lag.into()),
-            LeavesIsr | CommitsResume | RejoinsIsr | NoFlapping | LagDrains | CommitsAlone => None,
-            StaysInIsr
-            | HasCommitted
-            | HighWatermarkAdvances
-            | Monotone
-            | G2
-            | G2AtRemoval
-            | NewLeader
-            | NoInstantRejoin => Some(0),
-            Own(_) => setting.own_invariant().map(|own| own.limit),
-        }
-    }
-
-    /// Whether its value is the number of ticks that something has lasted.
-    pub(super) fn is_duration(self, setting: &Setting) -> bool {
-        match self.invariant(setting) {
-            Some(own) => own.invariant.within.is_some(),
-            _ => matches!(
-                self,
-                G1 | G1Strict | LeavesIsr | CommitsResume | RejoinsIsr | LagDrains | CommitsAlone
-            ),
-        }
-    }
-
-    /// Whether the results of a setting's rule should have the property.
-    pub(super) fn is_promised(self, setting: &Setting) -> bool {
-        match self {
-            HighWatermarkAdvances => {
-                Property::HighWatermarkAdvances.applies(&Subject::of(&setting.profile()))
-            }
-            _ => true,
-        }
-    }
-
-    /// Whether a setting has the leader and the follower that the sentence is about.
-    pub fn applies(self, setting: &Setting) -> bool {
-        let established = setting.start == Start::Established;
-        let may_stop = setting.behaviour != Behaviour::Diligent;
-        match self {
-            _ if self.needs_full_reads() && setting.reads.is_some() => false,
-            HasCommitted | Monotone | G1 | Own(..) => true,
-            HighWatermarkAdvances => self.is_promised(setting),
-            StaysInIsr => setting.behaviour == Behaviour::Diligent && established,
-            NewLeader => setting.behaviour == Behaviour::Diligent && !established,
-            RejoinsIsr | NoFlapping | LagDrains => setting.behaviour == Behaviour::Returning,
-            // Enough members must remain when a follower has left.
-            CommitsResume => may_stop && setting.members_to_commit() <= setting.followers.into(),
-            LeavesIsr | G2 | NoInstantRejoin | CommitsAlone => may_stop,
-            G2AtRemoval => may_stop && established,
-            // The state lacks the age of records from before an election.
-            G1Strict => may_stop && established,
-        }
-    }
-
-    /// Returns the value at the start of a run.
-    pub(super) fn initial(self, setting: &Setting) -> u16 {
-        match (self, setting.start) {
-            (G2 | G2AtRemoval, Start::Established) => u16::from(setting.lag) + 1,
-            _ => 0,
-        }
-    }
-
-    /// Returns how a step changes the counter, and whether the premise is true, so that the new value counts. The
-    /// change must not depend on the counter, or a cycle would prove nothing.
-    pub(super) fn update(
-        self,
-        setting: &Setting,
-        before: &State,
-        action: Action,
-        effect: &Effect,
-        after: &State,
-    ) -> (Update, bool) {
-        use Update::{Decrement, Increment, Keep, Set};
-        // Offsets are distances below the leader's log end offset, so a larger value is further behind.
-        let follower = &after.followers[0];
-        let in_isr = after.in_isr(0);
-        let is_tick = action == Action::Tick;
-        let ticks_while = |holds: bool| match (holds, is_tick) {
-            (false, _) => Set(0),
-            (true, true) => Increment,
-            (true, false) => Keep,
+            Action::Append(_) | Action::Check => false,
         };
-        let countdown = match (effect.reached_leo, is_tick) {
-            (true, _) => Set(setting.lag + 1),
-            (false, true) => Decrement,
-            (false, false) => Keep,
-        };
-        let is_behind = in_isr && follower.actual_leo > 0;
-        match self {
-            StaysInIsr | NewLeader => (Set(effect.removed.into()), follower.diligent),
-            HasCommitted => (Set(effect.violated.is_some().into()), true),
-            HighWatermarkAdvances => (
-                Set((effect.advances == Some(false)).into()),
-                effect.advances.is_some(),
-            ),
-            Monotone => (Set(effect.lag_rose.into()), true),
-            G1 => (
-                ticks_while(follower.actual_leo > after.high_watermark),
-                in_isr,
-            ),
-            LeavesIsr => {
-                let fetched = matches!(action, Action::Fetch(1) | Action::Return(1));
-                let premise = is_behind && !follower.diligent;
-                (ticks_while(premise && !fetched), premise)
-            }
-            CommitsResume => {
-                let is_interrupted = match action {
-                    Action::Tick => !before.appended,
-                    Action::Fetch(slot) | Action::Return(slot) => {
-                        before.followers[usize::from(slot) - 1].known_leo >= before.high_watermark
-                    }
-                    Action::Append(_) | Action::Check => false,
-                };
-                let must_commit =
-                    !is_interrupted && after.isr.count_ones() >= setting.members_to_commit();
-                let is_stalled = after.high_watermark > 0 && !effect.committed;
-                (
-                    ticks_while(must_commit && is_stalled),
-                    must_commit && is_tick,
-                )
-            }
-            G1Strict => (ticks_while(is_behind), in_isr),
-            RejoinsIsr => {
-                // The fetch that adds it counts too, so an immediate return has the bound 0.
-                let premise = follower.diligent && !(in_isr && before.in_isr(0));
-                (ticks_while(follower.diligent && !in_isr), premise)
-            }
-            NoFlapping if !follower.diligent => (Set(0), false),
-            NoFlapping => (if effect.removed { Increment } else { Keep }, true),
-            G2 => (countdown, !in_isr),
-            G2AtRemoval => (countdown, effect.removed),
-            NoInstantRejoin => (Set(effect.next_fetch_joins.into()), effect.removed),
-            LagDrains => {
-                let drains = follower.known_leo > 0 && !matches!(action, Action::Append(_));
-                (ticks_while(drains && follower.diligent), follower.diligent)
-            }
-            CommitsAlone => (
-                ticks_while(after.isr == 1 && after.high_watermark > 0),
-                after.isr == 1,
-            ),
-            Own(index) => {
-                let Some(own) = setting.own_invariant() else {
-                    return (Keep, false);
-                };
-                // The state before the step counts too, because no step leads into an initial state.
-                let statuses = statuses(
-                    &own.invariant,
-                    index.into(),
-                    setting,
-                    (before, action, after),
-                );
-                let update = match (&own.invariant.within, statuses) {
-                    (None, _) => Set(statuses.contains(&Status::Unmet).into()),
-                    (_, [Status::Unmet, Status::Unmet, _]) => ticks_while(true),
-                    (_, [_, Status::Unmet, _]) => Set(1),
-                    _ => Set(0),
-                };
-                (update, statuses != [Status::Idle; 3])
-            }
-        }
-    }
-}
+        let must_commit = !restarts && after.isr.count_ones() >= step.setting.members_to_commit();
+        let is_stalled = after.high_watermark > 0 && !step.effect.committed;
+        step.ticks_while(must_commit && is_stalled)
+            .given(must_commit && step.action == Action::Tick)
+    },
+    limit: Limit::FiniteTime,
+    explain: |end| end.lasted("the high watermark has stood still") + ", although appends continue",
+    harm: Some("stop commits forever"),
+    ..DEFAULTS
+};
 
-impl fmt::Display for Counter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
+/// The ticket's rule violates this: a leader that is alone commits each record before the follower can fetch it.
+pub const REJOINS_ISR: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "rejoins-isr",
+        "a follower that keeps up again returns within a bounded time",
+        "broker 2 keeps up outside the ISR",
+    ),
+    applies: Setting::may_recover,
+    update: |step| {
+        let waits = step.keeps_up() && !step.in_isr();
+        // The fetch that adds the follower counts too, so an immediate return has the bound 0.
+        let has_waited = step.keeps_up() && !step.before.in_isr(0);
+        step.ticks_while(waits).given(waits || has_waited)
+    },
+    limit: Limit::FiniteTime,
+    explain: |end| end.lasted("broker 2 has kept up outside the ISR"),
+    harm: Some("keep a recovered follower out of the ISR forever"),
+    ..DEFAULTS
+};
+
+/// The symptom of KAFKA-4485: the ISR shrinks and expands again and again.
+pub const NO_FLAPPING: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "no-flapping",
+        "a follower that keeps up again is removed a bounded number of times",
+        "broker 2 keeps up",
+    ),
+    applies: Setting::may_recover,
+    update: |step| Update::count(step.effect.removed, step.keeps_up()).given(step.keeps_up()),
+    limit: Limit::FiniteRemovals,
+    explain: |end| {
+        let removals = counted(end.value, "removal");
+        format!("broker 2 has had {removals} while it kept up")
+    },
+    harm: Some("flap without end"),
+    ..DEFAULTS
+};
+
+const NO_INSTANT_REJOIN: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "no-instant-rejoin",
+        "a fetch right after a removal does not undo it",
+        "broker 2 is removed",
+    ),
+    is_optional: true,
+    applies: Setting::may_stop,
+    update: |step| violated_if(step.effect.next_fetch_joins).given(step.effect.removed),
+    explain: |_| "a fetch would add broker 2 to the ISR again".into(),
+    ..DEFAULTS
+};
+
+const LAG_DRAINS: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "lag-drains",
+        "without appends, the lag of a follower that keeps up reaches 0 within a bounded time",
+        "broker 2 keeps up",
+    ),
+    is_optional: true,
+    applies: Setting::may_recover,
+    update: |step| {
+        let drains = step.follower().known_leo > 0 && !matches!(step.action, Action::Append(_));
+        step.ticks_while(drains && step.keeps_up())
+            .given(step.keeps_up())
+    },
+    limit: Limit::FiniteTime,
+    explain: |end| end.lasted("broker 2 has kept up") + " without an append, and its lag is not 0",
+    ..DEFAULTS
+};
+
+const COMMITS_ALONE: &Counter = &Counter {
+    info: PropertyInfo::probe(
+        "commits-alone",
+        "a leader that is alone in the ISR commits all its records within a bounded time",
+        "the leader is alone in the ISR",
+    ),
+    is_optional: true,
+    applies: Setting::may_stop,
+    update: |step| {
+        let is_alone = step.after.isr == 1;
+        step.ticks_while(is_alone && step.after.high_watermark > 0)
+            .given(is_alone)
+    },
+    limit: Limit::FiniteTime,
+    explain: |end| end.lasted("broker 1 has been alone in the ISR with uncommitted records"),
+    ..DEFAULTS
+};

@@ -1,8 +1,7 @@
 //! Labels, variables and conclusions of counterexamples.
 
-use isrlab_checker::trace::{PathStep, Value, Variable};
-use isrlab_checker::{Describe, PropertyInfo};
-use isrlab_sim::properties::lag::MirrorProgress;
+use isrlab_checker::Describe;
+use isrlab_checker::trace::{Value, Variable};
 use itertools::Itertools;
 use stateright::Model;
 
@@ -10,16 +9,13 @@ use super::constants::MirrorConstants;
 use super::model::{MirrorAction, MirrorLag, properties};
 use super::state::{MirrorState, Response};
 use crate::bit_set::members;
-use crate::macros::action_kinds_from_variants;
+use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{list_counts, or_unknown};
 
 pub(super) const REPORTED_LAG: &str = "rule: reported lag";
 
 impl Describe for MirrorLag {
-    fn property_info(&self) -> Vec<PropertyInfo> {
-        properties::of(self).map(|property| property.info).collect()
-    }
-
+    describe_properties!(properties::of);
     action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
@@ -173,42 +169,5 @@ impl Describe for MirrorLag {
             Variable::new("backlog", state.backlog()),
         ]);
         variables
-    }
-
-    fn conclusion(
-        &self,
-        property: usize,
-        path: &[PathStep<MirrorState, MirrorAction>],
-    ) -> Vec<String> {
-        let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
-        let (lag, lro) = (or_unknown(state.reported()), or_unknown(state.lro));
-        vec![match self.property_info()[property].name {
-            "monotone" | "rise-is-real" => format!(
-                "The lag rose from {} to {lag} without new records. The backlog was {} and is {}.",
-                before.quiet_lag.unwrap_or(0),
-                before.quiet_backlog,
-                state.quiet_backlog
-            ),
-            "never-understated" => format!(
-                "The lag is {lag}, but the backlog below LEO {} is {}.",
-                state.seen_end,
-                state.backlog_in(0..state.seen_end.into())
-            ),
-            "never-overstated" => format!(
-                "The lag is {lag}, but the backlog and the age of the inputs explain only {}.",
-                state.lag_limit(self.profile)
-            ),
-            "commits-acknowledged" => format!(
-                "A flush stores offset {}, but the target has not acknowledged every record up to it.",
-                or_unknown(state.committable)
-            ),
-            "lro-never-back" => format!("The LRO fell from {} to {lro}.", or_unknown(before.lro)),
-            "unknown-until-known" => format!("The lag is {lag}, but the LRO is {lro}."),
-            "fresh" => format!(
-                "The LEO behind the lag of {lag} is {} ticks old.",
-                state.leo_age
-            ),
-            _ => format!("The lag is {lag}, but the backlog is {}.", state.backlog()),
-        }]
     }
 }

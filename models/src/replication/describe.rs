@@ -8,14 +8,11 @@ use super::action::Action;
 use super::constants::Constants;
 use super::model::{Replication, State};
 use super::profile::TruncateWhen;
-use super::properties::{self, PROPERTIES, STRONG_ISR, WEAK_ISR};
+use super::properties::PROPERTIES;
+use super::story::{epoch_of, record_text, replica_name};
 use super::view::View;
 use crate::bit_set::indexes;
-use crate::text::{capitalize, counted};
-
-fn replica_name(replica: impl Into<usize>) -> String {
-    format!("replica {}", replica.into() + 1)
-}
+use crate::text::counted;
 
 fn isr_value(isr: u32) -> Value {
     Value::set(indexes(isr).map(|member| member as u32 + 1))
@@ -30,25 +27,11 @@ fn leader_text(leader: u32) -> String {
     }
 }
 
-/// Returns a replica's leader epoch, or -1 if it has none.
-fn epoch_of(view: &View<'_>, replica: usize) -> i64 {
-    i64::from(view.replica(replica).epoch) - 1
-}
-
 fn request_text(view: &View<'_>, epoch: usize) -> String {
     let request = &view.requests()[epoch];
     let leader = leader_text(request.leader.into());
     let isr = isr_value(request.isr.into());
     format!("LeaderAndIsr(epoch {epoch}, leader {leader}, ISR {isr})")
-}
-
-/// `record` is an id plus 1, as stored in a log.
-fn record_text(view: &View<'_>, record: u32) -> String {
-    format!(
-        "record {} (epoch {})",
-        record - 1,
-        view.record_epoch(record)
-    )
 }
 
 /// Names a presumed leader, and says so if it is not the true leader.
@@ -68,11 +51,13 @@ impl Describe for Replication {
     const EVALUATES_IN_ONE_PASS: bool = true;
 
     fn property_info(&self) -> Vec<PropertyInfo> {
-        PROPERTIES[..if self.has_history() { 4 } else { 3 }].to_vec()
+        let count = PROPERTIES.len() - usize::from(!self.has_history());
+        PROPERTIES[..count].iter().map(|it| it.info).collect()
     }
 
     fn evaluate(&self, state: &State) -> PropertyResults {
-        properties::evaluate(&self.view(*state))
+        let view = self.view(*state);
+        PropertyResults::of(PROPERTIES.iter().map(|it| (it.evaluate)(&view)))
     }
 
     fn action_kinds(&self) -> Vec<String> {
@@ -282,140 +267,6 @@ impl Describe for Replication {
 
     fn conclusion(&self, property: usize, path: &[PathStep<State, Self::Action>]) -> Vec<String> {
         let views: Vec<_> = path.iter().map(|step| self.view(step.state)).collect();
-        let conclusion = match PROPERTIES[property].name {
-            name @ (WEAK_ISR | STRONG_ISR) => explain_missing_record(&views, name == WEAK_ISR),
-            "no-divergence" => explain_divergence(&views),
-            _ => explain_lost_record(&views),
-        };
-        conclusion.unwrap_or_default()
+        (PROPERTIES[property].explain)(&views).unwrap_or_default()
     }
-}
-
-/// Says what a replica has at an offset instead of the expected record.
-fn actual_text(view: &View<'_>, replica: usize, offset: u32) -> String {
-    match view.record_at(replica, offset) {
-        0 => format!(
-            "does not have it: its log ends at offset {}",
-            view.replica(replica).end_offset
-        ),
-        other => format!("holds {} at that offset instead", record_text(view, other)),
-    }
-}
-
-/// Whether a replica has this record at `offset`, below its high watermark.
-fn has_committed(view: &View<'_>, replica: usize, offset: u32, record: u32) -> bool {
-    view.replica(replica).high_watermark > offset && view.record_at(replica, offset) == record
-}
-
-/// Returns the step since which `condition` has been true.
-fn true_since(views: &[View<'_>], condition: impl Fn(&View<'_>) -> bool) -> usize {
-    views
-        .iter()
-        .rposition(|view| !condition(view))
-        .map_or(0, |step| step + 1)
-}
-
-/// Explains a violation of `weak-isr` if `weak` is set, otherwise of `strong-isr`.
-fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<Vec<String>> {
-    let last = views.last()?;
-    for leader in (0..last.count).filter(|&replica| last.presumes_leadership(replica)) {
-        let (isr, whose) = if weak {
-            (
-                last.replica(leader).isr,
-                format!("the ISR that {} believes in", replica_name(leader)),
-            )
-        } else {
-            (
-                last.quorum_isr,
-                "the quorum's ISR, so that it can be elected".to_owned(),
-            )
-        };
-        for offset in 0..last.replica(leader).high_watermark {
-            let record = last.record_at(leader, offset);
-            let Some(member) =
-                indexes(isr).find(|&member| last.record_at(member, offset) != record)
-            else {
-                continue;
-            };
-            let (step, committer) = views.iter().enumerate().find_map(|(step, view)| {
-                let mut leaders =
-                    (0..view.count).filter(|&replica| view.presumes_leadership(replica));
-                Some((
-                    step,
-                    leaders.find(|&leader| has_committed(view, leader, offset, record))?,
-                ))
-            })?;
-            return Some(vec![
-                format!(
-                    "{} at offset {offset} is acknowledged to producers with acks=all and visible to \
-                     consumers since step {step}: below the high watermark of {}, leader of epoch {}.",
-                    capitalize(&record_text(last, record)),
-                    replica_name(committer),
-                    epoch_of(&views[step], committer)
-                ),
-                format!(
-                    "Replica {}, a member of {whose}, {}.",
-                    member + 1,
-                    actual_text(last, member, offset)
-                ),
-            ]);
-        }
-    }
-    None
-}
-
-fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
-    let last = views.last()?;
-    let mut pairs = (0..last.count).flat_map(|a| (a + 1..last.count).map(move |b| (a, b)));
-    pairs.find_map(|(a, b)| {
-        let mut committed = 0..last
-            .replica(a)
-            .high_watermark
-            .min(last.replica(b).high_watermark);
-        let offset =
-            committed.find(|&offset| last.record_at(a, offset) != last.record_at(b, offset))?;
-        let describe_replica = |replica| {
-            let record = last.record_at(replica, offset);
-            format!(
-                "Replica {} holds {} at offset {offset}, below its high watermark since step {}.",
-                replica + 1,
-                record_text(last, record),
-                true_since(views, |view| has_committed(view, replica, offset, record))
-            )
-        };
-        Some(vec![describe_replica(a), describe_replica(b)])
-    })
-}
-
-/// Explains a violation of `committed-is-forever`.
-fn explain_lost_record(views: &[View<'_>]) -> Option<Vec<String>> {
-    let last = views.last()?;
-    let leader = last.true_leader()?;
-    let lost = last.committed & !last.records_below(leader, last.replica(leader).end_offset);
-    let record = indexes(lost).next()? as u32 + 1;
-    let (step, committer, offset) = views.iter().enumerate().find_map(|(step, view)| {
-        let committer = view.true_leader()?;
-        let mut committed = 0..view.replica(committer).high_watermark;
-        Some((
-            step,
-            committer,
-            committed.find(|&offset| view.record_at(committer, offset) == record)?,
-        ))
-    })?;
-    Some(vec![
-        format!(
-            "{} at offset {offset} was committed in step {step} by {}, the true leader of epoch {}: \
-             acknowledged to producers with acks=all and visible to consumers.",
-            capitalize(&record_text(&views[step], record)),
-            replica_name(committer),
-            epoch_of(&views[step], committer)
-        ),
-        format!(
-            "Replica {}, the true leader of epoch {} since step {}, {}.",
-            leader + 1,
-            epoch_of(last, leader),
-            true_since(views, |view| view.is_true_leader(leader)),
-            actual_text(last, leader, offset)
-        ),
-    ])
 }

@@ -25,12 +25,12 @@ mod model;
 mod profile;
 mod properties;
 mod steps;
+mod story;
 mod view;
 
 pub use constants::Constants;
 pub use model::{History, Replication};
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
-pub use properties::{STRONG_ISR, WEAK_ISR};
 
 pub(crate) static CHECK: Check = Check {
     name: "replication",

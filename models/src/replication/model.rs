@@ -1,6 +1,6 @@
 //! The model type and its packed state.
 
-use isrlab_checker::{Describe, Indexed, indexed_properties};
+use isrlab_checker::indexed_properties;
 use stateright::{Model, Property};
 
 use super::action::Action;
@@ -110,12 +110,6 @@ impl Model for Replication {
 
     fn properties(&self) -> Vec<Property<Self>> {
         indexed_properties(self)
-    }
-}
-
-impl Indexed for Replication {
-    fn condition(&self, index: usize, state: &State) -> bool {
-        self.evaluate(state).condition(index)
     }
 }
 

@@ -1,87 +1,85 @@
 //! The safety properties of the replication model.
 
-use isrlab_checker::{PropertyInfo, PropertyResults};
+use isrlab_checker::PropertyInfo;
 
+use super::story::{explain_divergence, explain_lost_record, explain_missing_record};
 use super::view::{ReplicaView, View};
 use crate::bit_set::indexes;
 
-/// Name of the property about a leader's own ISR.
-pub const WEAK_ISR: &str = "weak-isr";
-/// Name of the property about the quorum's ISR.
-pub const STRONG_ISR: &str = "strong-isr";
-
-/// The properties, in the order of their result bits. The last one needs history.
-pub(super) const PROPERTIES: [PropertyInfo; 4] = [
-    PropertyInfo::guarantee(
-        WEAK_ISR,
-        "every member of a leader's own ISR has all records below its high watermark",
-        "a replica believes itself leader, has a high watermark above 0, and another replica in its own ISR",
-    ),
-    PropertyInfo::guarantee(
-        STRONG_ISR,
-        "every member of the controller's ISR has all records below any leader's high watermark",
-        "a replica believes itself leader, has a high watermark above 0, and another replica is in the quorum's ISR",
-    ),
-    PropertyInfo::guarantee(
-        "no-divergence",
-        "no two replicas hold different records at the same offset below both their high watermarks",
-        "two replicas have high watermarks above 0",
-    ),
-    PropertyInfo::guarantee(
-        "committed-is-forever",
-        "a record that was once below the high watermark of a true leader is in the log of every later true leader",
-        "there is a true leader, and a record at or above its high watermark was committed by an earlier one",
-    ),
-];
-
-#[inline]
-pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
-    let [weak_isr, strong_isr, no_divergence, committed_is_forever] = [0, 1, 2, 3];
-    let mut results = PropertyResults::default();
-    // `property` indexes `PROPERTIES`. `premise` is true if the state gives it something to test.
-    let mut mark = |property: u32, premise: bool, violated: bool| {
-        results.premises |= u32::from(premise) << property;
-        results.violated |= u32::from(violated) << property;
-    };
-    for (replica, leader) in view.replicas().iter().enumerate() {
-        if leader.high_watermark == 0 {
-            continue;
-        }
-        if view.presumes_leadership(replica) {
-            for (property, isr) in [(weak_isr, leader.isr), (strong_isr, view.quorum_isr)] {
-                let premise = isr & !(1 << replica) != 0;
-                mark(property, premise, !committed_on_all(view, leader, isr));
-            }
-        }
-        for other in &view.replicas()[replica + 1..] {
-            let common_high_watermark = leader.high_watermark.min(other.high_watermark);
-            mark(
-                no_divergence,
-                common_high_watermark > 0,
-                diverge(view, leader, other, common_high_watermark),
-            );
-        }
-    }
-    if view.committed != 0
-        && let Some(leader) = view.true_leader()
-    {
-        let committed_by_earlier_leader =
-            view.committed & !view.records_below(leader, view.replica(leader).high_watermark);
-        let lost = view.committed & !view.records_below(leader, view.replica(leader).end_offset);
-        mark(
-            committed_is_forever,
-            committed_by_earlier_leader != 0,
-            lost != 0,
-        );
-    }
-    results
+pub(super) struct Property {
+    pub info: PropertyInfo,
+    /// Returns whether the premise is true, and whether the property is violated.
+    pub evaluate: fn(&View<'_>) -> (bool, bool),
+    pub explain: fn(&[View<'_>]) -> Option<Vec<String>>,
 }
 
-/// Whether every member of `isr` has the leader's records below its high watermark.
-#[inline]
-fn committed_on_all(view: &View<'_>, leader: &ReplicaView, isr: u32) -> bool {
-    let committed = |log| view.layout.first_records(log, leader.high_watermark);
-    indexes(isr).all(|member| committed(view.replica(member).log) == committed(leader.log))
+/// The last one needs history.
+pub(super) const PROPERTIES: [Property; 4] = [
+    Property {
+        info: PropertyInfo::guarantee(
+            "weak-isr",
+            "every member of a leader's own ISR has all records below its high watermark",
+            "a replica believes itself leader, has a high watermark above 0, and another replica in its own ISR",
+        ),
+        evaluate: |view| check_isrs(view, |leader| leader.isr),
+        explain: |views| explain_missing_record(views, true),
+    },
+    Property {
+        info: PropertyInfo::guarantee(
+            "strong-isr",
+            "every member of the controller's ISR has all records below any leader's high watermark",
+            "a replica believes itself leader, has a high watermark above 0, and another replica is in the quorum's ISR",
+        ),
+        evaluate: |view| check_isrs(view, |_| view.quorum_isr),
+        explain: |views| explain_missing_record(views, false),
+    },
+    Property {
+        info: PropertyInfo::guarantee(
+            "no-divergence",
+            "no two replicas hold different records at the same offset below both their high watermarks",
+            "two replicas have high watermarks above 0",
+        ),
+        evaluate: |view| {
+            let all = view.replicas();
+            let pairs = (1..all.len()).flat_map(|at| all[..at].iter().map(move |a| (a, &all[at])));
+            pairs.fold((false, false), |(premise, violated), (a, b)| {
+                let end = a.high_watermark.min(b.high_watermark);
+                (premise || end > 0, violated || diverge(view, a, b, end))
+            })
+        },
+        explain: explain_divergence,
+    },
+    Property {
+        info: PropertyInfo::guarantee(
+            "committed-is-forever",
+            "a record that was once below the high watermark of a true leader is in the log of every later true leader",
+            "there is a true leader, and a record at or above its high watermark was committed by an earlier one",
+        ),
+        evaluate: |view| {
+            let Some(leader) = view.true_leader().filter(|_| view.committed != 0) else {
+                return (false, false);
+            };
+            let lacks_below = |offset| view.committed & !view.records_below(leader, offset) != 0;
+            let log = view.replica(leader);
+            (lacks_below(log.high_watermark), lacks_below(log.end_offset))
+        },
+        explain: explain_lost_record,
+    },
+];
+
+/// Checks for each presumed leader that every member of `isr` has its records below its high watermark.
+fn check_isrs(view: &View<'_>, isr: impl Fn(&ReplicaView) -> u32) -> (bool, bool) {
+    let (mut premise, mut violated) = (false, false);
+    for (index, leader) in view.replicas().iter().enumerate() {
+        if leader.high_watermark > 0 && view.presumes_leadership(index) {
+            let committed = |log| view.layout.first_records(log, leader.high_watermark);
+            for member in indexes(isr(leader) & !(1 << index)) {
+                premise = true;
+                violated |= committed(view.replica(member).log) != committed(leader.log);
+            }
+        }
+    }
+    (premise, violated)
 }
 
 /// Whether two logs hold different records at some offset below `offset`.

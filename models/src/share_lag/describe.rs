@@ -1,16 +1,14 @@
 //! Labels, variables and conclusions of counterexamples.
 
-use isrlab_checker::trace::{PathStep, Value, Variable};
-use isrlab_checker::{Describe, PropertyInfo};
+use isrlab_checker::Describe;
+use isrlab_checker::trace::{Value, Variable};
 use isrlab_sim::protocol::share::RecordState;
 use stateright::Model;
 
 use super::constants::{ShareConstants, ShareProfile};
-use super::model::properties::{PROPERTIES, lost_records};
-use super::model::{ShareAction, ShareLag};
+use super::model::{ShareAction, ShareLag, properties};
 use super::state::{InFlightWrite, ShareLagState};
-use crate::bit_set::members;
-use crate::macros::action_kinds_from_variants;
+use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::or_unknown;
 
 /// Returns the leader of an epoch. Each fail-over moves to the next broker.
@@ -36,10 +34,7 @@ fn summary_text(state: &ShareLagState) -> String {
 }
 
 impl Describe for ShareLag {
-    fn property_info(&self) -> Vec<PropertyInfo> {
-        PROPERTIES.map(|property| property.info).to_vec()
-    }
-
+    describe_properties!(properties::of);
     action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
@@ -208,52 +203,5 @@ impl Describe for ShareLag {
                 or_unknown(state.last_quiet_lag.map(i64::from)),
             ),
         ]
-    }
-
-    fn conclusion(
-        &self,
-        property: usize,
-        path: &[PathStep<ShareLagState, ShareAction>],
-    ) -> Vec<String> {
-        let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
-        let leader = broker(state.leader_epoch);
-        let backlog = state.backlog();
-        vec![match PROPERTIES[property].info.name {
-            "monotone" | "rise-is-real" => format!(
-                "The lag rose from {} to {} without new records. The backlog {}, and is {backlog}.",
-                before.last_quiet_lag.unwrap_or(0),
-                state.last_quiet_lag.unwrap_or(0),
-                if state.rose_alone {
-                    "did not rise"
-                } else {
-                    "rose too"
-                }
-            ),
-            "start-offset-never-back" => format!(
-                "The leader's start offset fell from {} to {}.",
-                state.start_offset_max, state.start_offset
-            ),
-            "no-record-lost" => format!(
-                "Record {} is not finished, but {leader} has skipped it.",
-                members(lost_records(state)).next().unwrap_or(0)
-            ),
-            "count-never-falls" => format!(
-                "The delivery complete count fell from {} to {}.",
-                or_unknown(before.persisted.count),
-                or_unknown(state.persisted.count)
-            ),
-            "acquired-until-expiry" => format!(
-                "Record {} is acquired again, but its lock has already expired.",
-                state
-                    .records
-                    .iter()
-                    .position(|slot| slot.state == Some(RecordState::Acquired) && !slot.locked)
-                    .unwrap_or(0)
-            ),
-            _ => format!(
-                "The backlog is {backlog}, but {}.",
-                self.action_label(state, &ShareAction::SecondReading)
-            ),
-        }]
     }
 }

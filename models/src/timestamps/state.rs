@@ -8,6 +8,16 @@ const BROKERS: usize = 2;
 /// A timestamp whose 64-bit difference to a clock at 1 wraps around.
 pub(crate) const WRAPPING: TimeMs = TimeMs(i64::MIN + 1);
 
+/// Formats a timestamp in ticks. `WRAPPING` is so low that its difference from a clock can
+/// overflow.
+pub(crate) fn time(time: TimeMs) -> String {
+    if time == WRAPPING {
+        "−2⁶³ + 1".to_owned()
+    } else {
+        time.to_string().replacen('-', "−", 1)
+    }
+}
+
 /// A stored record with its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Entry {

@@ -1,9 +1,11 @@
 //! Compares the exact bounds with their formulas, and tests their confirmation.
 //! `docs/findings/isr.md` explains the letters.
 
+use isrlab_models::isr::properties::{
+    self, G1, LEAVES_ISR, NO_FLAPPING, REJOINS_ISR, STAYS_IN_ISR,
+};
 use isrlab_models::isr::{
-    Behaviour, Bound, Budget, Counter, Graph, LimitedReads, Mismatch, Setting, Start, exact_bound,
-    verify,
+    Behaviour, Bound, Budget, Graph, LimitedReads, Mismatch, Setting, Start, exact_bound, verify,
 };
 use isrlab_sim::protocol::IsrProfile::{self, *};
 use isrlab_sim::protocol::NewLeaderReset;
@@ -20,7 +22,7 @@ fn graph(setting: &Setting) -> Graph {
 }
 
 /// Returns the bound that follows from reading the rule, or `None` if there is no closed formula.
-fn formula(setting: &Setting, counter: Counter) -> Option<u16> {
+fn formula(setting: &Setting, name: &str) -> Option<u16> {
     let [lag, period, gap, writes, messages] = [
         setting.lag,
         setting.period,
@@ -40,32 +42,29 @@ fn formula(setting: &Setting, counter: Counter) -> Option<u16> {
         Post4485 | EpochStart | EqualLeo => 2 * gap > lag,
     };
     let resets_members = merged && setting.reset != NewLeaderReset::ForgetAll;
-    Some(match counter {
-        Counter::HasCommitted
-        | Counter::HighWatermarkAdvances
-        | Counter::Monotone
-        | Counter::G1 => 0,
-        Counter::StaysInIsr => removable.into(),
+    Some(match name {
+        "has-committed" | "high-watermark-advances" | "monotone" | "g1" => 0,
+        "stays-in-isr" => removable.into(),
         // Of two followers, one can join with an old caught-up time while the other holds the high watermark back.
-        Counter::NewLeader if rule == MaxMessages => return None,
-        Counter::NewLeader => (removable || !resets_members || setting.followers == 2).into(),
-        Counter::CommitsResume if rule == MaxMessages => return None,
+        "new-leader" if rule == MaxMessages => return None,
+        "new-leader" => (removable || !resets_members || setting.followers == 2).into(),
+        "commits-resume" if rule == MaxMessages => return None,
         // The first check after the lag time removes it.
-        Counter::LeavesIsr | Counter::CommitsResume | Counter::G1Strict => lag + period,
+        "leaves-isr" | "commits-resume" | "g1-strict" => lag + period,
         // The high watermark waits for it from its second fetch on, so it joins at its third.
-        Counter::RejoinsIsr if merged && !removable => 2 * gap,
-        Counter::RejoinsIsr => UNBOUNDED,
-        Counter::NoFlapping if removable => UNBOUNDED,
-        Counter::NoFlapping | Counter::G2AtRemoval if rule == MaxMessages => return None,
-        Counter::NoFlapping => (merged || setting.start == Start::Election).into(),
-        Counter::G2AtRemoval if rule == Proposed4485 => 0,
-        Counter::G2 | Counter::G2AtRemoval => lag + 1,
-        Counter::NoInstantRejoin => 1,
+        "rejoins-isr" if merged && !removable => 2 * gap,
+        "rejoins-isr" => UNBOUNDED,
+        "no-flapping" if removable => UNBOUNDED,
+        "no-flapping" | "g2-at-removal" if rule == MaxMessages => return None,
+        "no-flapping" => (merged || setting.start == Start::Election).into(),
+        "g2-at-removal" if rule == Proposed4485 => 0,
+        "g2" | "g2-at-removal" => lag + 1,
+        "no-instant-rejoin" => 1,
         // One fetch reads all records, and the next confirms them.
-        Counter::LagDrains => 2 * gap,
-        Counter::CommitsAlone if merged => UNBOUNDED,
-        Counter::CommitsAlone => 0,
-        Counter::Own(..) => return None,
+        "lag-drains" => 2 * gap,
+        "commits-alone" if merged => UNBOUNDED,
+        "commits-alone" => 0,
+        name => panic!("{name} has no formula"),
     })
 }
 
@@ -92,9 +91,9 @@ proptest! {
         for (start, behaviour) in iproduct!(Start::ALL, [Behaviour::Diligent, Behaviour::Returning]) {
             let setting = Setting { start, behaviour, ..setting.clone() };
             let graph = graph(&setting);
-            for counter in Counter::ALL.into_iter().filter(|it| it.applies(&setting)) {
-                if let Some(expected) = formula(&setting, counter) {
-                    prop_assert_eq!(exact_bound(&graph, counter, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", counter, setting);
+            for counter in properties::ALL.into_iter().filter(|it| it.applies_to(&setting)) {
+                if let Some(expected) = formula(&setting, counter.info.name) {
+                    prop_assert_eq!(exact_bound(&graph, counter, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", counter.info.name, setting);
                 }
             }
         }
@@ -129,7 +128,7 @@ fn a_follower_must_read_the_appends_of_one_more_tick_than_its_gap() {
             ..Setting::of(EqualLeo)
         };
         assert_eq!(
-            exact_bound(&graph(&setting), Counter::StaysInIsr, &Budget::unlimited()).unwrap(),
+            exact_bound(&graph(&setting), STAYS_IN_ISR, &Budget::unlimited()).unwrap(),
             Bound::Exactly((spare == 0).into())
         );
     }
@@ -141,24 +140,23 @@ fn stateright_contradicts_a_wrong_bound() {
         behaviour: Behaviour::Any,
         ..Setting::of(Post4485)
     };
-    let counter = Counter::LeavesIsr;
+    let counter = LEAVES_ISR;
     for (bound, mismatch) in [
         (Bound::Never, Some(Mismatch::Exceeded)),
         (Bound::Exactly(5), Some(Mismatch::Exceeded)),
         (Bound::Exactly(6), None),
-        (Bound::Exactly(7), Some(Mismatch::NotConfirmed(counter))),
+        (
+            Bound::Exactly(7),
+            Some(Mismatch::NotConfirmed("leaves-isr")),
+        ),
     ] {
         assert_eq!(
             verify(&setting, &[(counter, bound)], &Budget::unlimited()).err(),
             mismatch
         );
     }
-    let never = verify(
-        &setting,
-        &[(Counter::G1, Bound::Never)],
-        &Budget::unlimited(),
-    );
-    assert_eq!(never.err(), Some(Mismatch::NotConfirmed(Counter::G1)));
+    let never = verify(&setting, &[(G1, Bound::Never)], &Budget::unlimited());
+    assert_eq!(never.err(), Some(Mismatch::NotConfirmed("g1")));
 }
 
 #[test]
@@ -167,23 +165,16 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
         behaviour: Behaviour::Returning,
         ..Setting::of(Pre4485)
     };
-    let outside = exact_bound(&graph(&setting), Counter::RejoinsIsr, &Budget::unlimited()).unwrap();
+    let outside = exact_bound(&graph(&setting), REJOINS_ISR, &Budget::unlimited()).unwrap();
     assert!(
         verify(
             &setting,
-            &[(Counter::RejoinsIsr, outside.clone())],
+            &[(REJOINS_ISR, outside.clone())],
             &Budget::unlimited()
         )
         .is_ok()
     );
     // A follower that stays outside is not removed again.
-    let removals = verify(
-        &setting,
-        &[(Counter::NoFlapping, outside)],
-        &Budget::unlimited(),
-    );
-    assert_eq!(
-        removals.err(),
-        Some(Mismatch::NoGrowth(Counter::NoFlapping))
-    );
+    let removals = verify(&setting, &[(NO_FLAPPING, outside)], &Budget::unlimited());
+    assert_eq!(removals.err(), Some(Mismatch::NoGrowth("no-flapping")));
 }

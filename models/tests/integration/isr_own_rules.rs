@@ -6,8 +6,9 @@ use std::time::Duration;
 use isrlab_checker::{Limits, Verdict};
 use isrlab_models::Definitions;
 use isrlab_models::check::Request;
+use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR};
 use isrlab_models::isr::{
-    Behaviour, Budget, CHECK, Counter, Graph, Setting, Start, exact_bound, settings,
+    Behaviour, Budget, CHECK, Counter, Graph, OWN, Setting, Start, exact_bound, settings,
 };
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
@@ -40,9 +41,11 @@ fn library(name: &str) -> &'static str {
     entry.expect("a rule of the library").text
 }
 
-fn bounds(setting: &Setting, counters: &[Counter]) -> Vec<Option<u16>> {
+fn bounds(setting: &Setting, counters: &[&Counter]) -> Vec<Option<u16>> {
     let graph = Graph::explore(setting, &Budget::unlimited()).expect("no limit");
-    let counters = counters.iter().filter(|counter| counter.applies(setting));
+    let counters = counters
+        .iter()
+        .filter(|counter| counter.applies_to(setting));
     Vec::from_iter(counters.map(|&it| {
         exact_bound(&graph, it, &Budget::unlimited())
             .unwrap()
@@ -50,7 +53,7 @@ fn bounds(setting: &Setting, counters: &[Counter]) -> Vec<Option<u16>> {
     }))
 }
 
-fn bound(rule: &str, options: &str, counter: Counter) -> u16 {
+fn bound(rule: &str, options: &str, counter: &Counter) -> u16 {
     let settings = settings(&values(rule, options)).expect("the model has the rule");
     bounds(&settings[0], &[counter])[0].expect("tested")
 }
@@ -68,7 +71,8 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
                 ..Setting::of(isr_profile)
             };
             assert!(own.custom.is_some());
-            let counters = Vec::from_iter(Counter::ALL.into_iter().filter(|it| it.applies(&own)));
+            let counters =
+                Vec::from_iter(properties::ALL.into_iter().filter(|it| it.applies_to(&own)));
             let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &counters));
             assert_eq!(own_bounds, expected, "{own}");
         }
@@ -81,10 +85,10 @@ const RETURNING: &str = "start=established behaviour=returning";
 fn the_bounds_of_hybrid() {
     let hybrid = library("hybrid");
     // A follower that stops within 100 records of an idle leader stays.
-    assert_eq!(bound(hybrid, RETURNING, Counter::LeavesIsr), UNBOUNDED);
+    assert_eq!(bound(hybrid, RETURNING, LEAVES_ISR), UNBOUNDED);
     // The first fetch after its return reads everything. The second makes the high watermark wait
     // for it, and the third joins: 2F.
-    assert_eq!(bound(hybrid, RETURNING, Counter::RejoinsIsr), 4);
+    assert_eq!(bound(hybrid, RETURNING, REJOINS_ISR), 4);
 }
 
 #[test]
@@ -93,11 +97,11 @@ fn the_bounds_of_rejoin_wait() {
     // later. Catching up takes 2F. So the bound is max(2F, W + F − 1).
     for (wait, ticks) in [("5s", 4), ("10s", 5), ("20s", 9)] {
         let options = format!("{RETURNING} rule.wait={wait}");
-        let outside = bound(library("rejoin-wait"), &options, Counter::RejoinsIsr);
+        let outside = bound(library("rejoin-wait"), &options, REJOINS_ISR);
         assert_eq!(outside, ticks, "{wait}");
     }
     // It leaves as under its base: D + P.
-    let behind = bound(library("rejoin-wait"), RETURNING, Counter::LeavesIsr);
+    let behind = bound(library("rejoin-wait"), RETURNING, LEAVES_ISR);
     assert_eq!(behind, 6);
 }
 
@@ -107,7 +111,7 @@ fn a_strict_comparison_of_records_differs_from_a_weak_one() {
     for (leaves, removed) in [("lag > 125", 0), ("lag >= 125", 1)] {
         let options = "start=established behaviour=diligent writes=1";
         let rule = format!("leaves = '{leaves}'");
-        let found = bound(&rule, options, Counter::StaysInIsr);
+        let found = bound(&rule, options, STAYS_IN_ISR);
         assert_eq!(found, removed, "{leaves}");
     }
 }
@@ -227,7 +231,7 @@ fn only_an_invariant_without_a_time_gets_limited_reads() {
     for (within, expected) in [("", true), ("within = '5s'", false)] {
         let rule = format!("[[invariant]]\nname = 'own'\ncondition = 'in_isr'\n{within}");
         let settings = settings(&values(&rule, "")).expect("the model has the invariant");
-        let is_limited = |it: &Setting| Counter::own(it).is_some() && it.reads.is_some();
+        let is_limited = |it: &Setting| OWN[0].applies_to(it) && it.reads.is_some();
         assert_eq!(settings.iter().any(is_limited), expected, "{within}");
     }
 }
@@ -248,7 +252,7 @@ fn two_followers_can_both_recover() {
     let settings = settings(&values).expect("the model has the invariant");
     let found = settings
         .iter()
-        .filter(|it| Counter::own(it).is_some())
+        .filter(|it| OWN[0].applies_to(it))
         .map(|it| (it.followers, it.behaviour, it.start, it.alike));
     let expected = [false, true].map(|alike| (2, Behaviour::Returning, Start::Established, alike));
     assert_eq!(Vec::from_iter(found), expected);
@@ -268,7 +272,7 @@ fn an_invariant_enlarges_no_other_search() {
     let settings = settings(&values(&rule, RETURNING)).expect("the model has the invariants");
     let scale = |it| {
         (
-            Counter::own(it).map(|own| own.name_in(it)),
+            OWN[0].applies_to(it).then(|| OWN[0].name_in(it)),
             it.followers,
             it.writes,
             it.tick_ms,

@@ -4,9 +4,7 @@
 //! In the names of the bounds, R is the number of replicas, E the highest leader epoch, and L the log size.
 
 use isrlab_checker::{Limits, Report, check};
-use isrlab_models::replication::{
-    Constants, History, Replication, ReplicationProfile, STRONG_ISR, WEAK_ISR,
-};
+use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
 
 const R2_E1: Constants = Constants::new(2, 2, 2, 1);
 const R2_E2: Constants = Constants::new(2, 2, 2, 2);
@@ -87,7 +85,7 @@ fn assert_counterexamples(
 ) {
     for (profile, expected) in profiles.iter().zip(expected) {
         let report = run(*profile, constants);
-        let lengths = [WEAK_ISR, STRONG_ISR].map(|name| {
+        let lengths = ["weak-isr", "strong-isr"].map(|name| {
             report
                 .property(name)
                 .expect("a property")

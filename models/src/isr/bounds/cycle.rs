@@ -10,7 +10,7 @@ use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef, Reversed};
 
 use super::graph::Graph;
-use crate::isr::properties::Update;
+use crate::isr::counter::Update;
 use crate::isr::state::State;
 use crate::isr::step::Action;
 

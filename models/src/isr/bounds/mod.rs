@@ -14,7 +14,7 @@ use isrlab_checker::{StopReason, Verdict};
 
 use self::cycle::{Cycle, growing_cycle};
 use self::graph::Graph;
-use super::properties::{Counter, Update};
+use super::counter::{Counter, Step, Update};
 use crate::check::budget::Budget;
 
 /// The largest value of a counter over all runs.
@@ -38,7 +38,7 @@ impl Bound {
         }
     }
 
-    /// Compares it with a [`Counter::limit`].
+    /// Compares it with a [`Counter::limit_in`].
     pub(super) fn verdict(&self, limit: Option<u16>) -> Verdict {
         match *self {
             Bound::Never => Verdict::NotTested,
@@ -54,14 +54,19 @@ impl Bound {
 /// The limit that stopped the analysis.
 pub fn exact_bound(
     graph: &Graph,
-    counter: Counter,
+    counter: &Counter,
     budget: &Budget<'_>,
 ) -> Result<Bound, StopReason> {
     let mut effects = Vec::with_capacity(graph.edges.len());
     for (from, edge) in graph.all_edges() {
         budget.poll(effects.len())?;
-        let (before, after) = (&graph.states[from], &graph.states[edge.to as usize]);
-        effects.push(counter.update(&graph.setting, before, edge.action, &edge.effect, after));
+        effects.push((counter.update)(&Step {
+            setting: &graph.setting,
+            before: &graph.states[from],
+            action: edge.action,
+            effect: edge.effect,
+            after: graph.states[edge.to as usize],
+        }));
     }
     // Most bounds are small. The search for a cycle costs more, and only runs if a counter saturates.
     let mut cap = 2 * u16::from(graph.setting.lag) + 2;
@@ -82,14 +87,14 @@ pub fn exact_bound(
 /// [`Counter::update`] for each of [`Graph::all_edges`].
 fn largest_value(
     graph: &Graph,
-    counter: Counter,
+    counter: &Counter,
     effects: &[(Update, bool)],
     cap: u16,
     budget: &Budget<'_>,
 ) -> Result<Option<u16>, StopReason> {
     // Every state is reachable, so 0 is a lower bound for each.
     let mut values = vec![0; graph.states.len()];
-    values[..graph.initial].fill(counter.initial(&graph.setting));
+    values[..graph.initial].fill((counter.initial)(&graph.setting));
     let mut queued = vec![true; values.len()];
     let mut queue = VecDeque::from_iter(0..values.len() as u32);
     let mut largest = None;

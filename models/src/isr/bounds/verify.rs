@@ -7,10 +7,10 @@ use itertools::Itertools;
 use super::Bound;
 use super::cycle::Cycle;
 use crate::check::budget::Budget;
-use crate::isr::model::{IsrModel, Limit};
-use crate::isr::properties::Counter;
+use crate::isr::counter::{Counter, Step};
+use crate::isr::model::{IsrModel, Monitor};
 use crate::isr::setting::Setting;
-use crate::isr::step::{Action, is_enabled, step};
+use crate::isr::step::{Action, is_enabled};
 use crate::isr::witness::Witness;
 
 /// A disagreement with the graph analysis. It indicates a bug.
@@ -21,10 +21,10 @@ pub enum Mismatch {
     Exceeded,
     /// No run reaches the bound of this counter, or the searches disagree about its premise.
     #[error("stateright does not confirm the bound of {0}")]
-    NotConfirmed(Counter),
+    NotConfirmed(&'static str),
     /// Repeating its cycle does not increase this counter.
     #[error("{0} does not grow in its cycle")]
-    NoGrowth(Counter),
+    NoGrowth(&'static str),
 }
 
 /// Confirms the bounds of distinct counters. Returns the report of the search, and for each bound above 0 a run that
@@ -34,15 +34,15 @@ pub enum Mismatch {
 /// If a bound is wrong.
 pub fn verify(
     setting: &Setting,
-    bounds: &[(Counter, Bound)],
+    bounds: &[(&'static Counter, Bound)],
     budget: &Budget<'_>,
 ) -> Result<(Report, Vec<Option<Witness>>), Mismatch> {
     let finite = bounds
         .iter()
         .filter(|(_, bound)| !matches!(bound, Bound::Unbounded(_)));
-    let limits = finite.map(|&(counter, ref bound)| {
+    let monitors = finite.map(|&(counter, ref bound)| {
         let exact = bound.size().unwrap_or(0);
-        Limit {
+        Monitor {
             counter,
             max: exact.saturating_sub(1),
             exact: Some(exact),
@@ -50,7 +50,7 @@ pub fn verify(
     });
     let model = IsrModel {
         setting: setting.clone(),
-        limits: limits.collect(),
+        monitors: monitors.collect(),
     };
     let report = budget.search(&model);
     if report
@@ -59,12 +59,12 @@ pub fn verify(
     {
         return Err(Mismatch::Exceeded);
     }
-    let confirm = |&(counter, ref bound): &(Counter, Bound)| {
+    let confirm = |&(counter, ref bound): &(&'static Counter, Bound)| {
         let (value, expected) = match *bound {
             Bound::Unbounded(ref cycle) => {
                 return unroll(setting, counter, cycle)
                     .map(Some)
-                    .ok_or(Mismatch::NoGrowth(counter));
+                    .ok_or(Mismatch::NoGrowth(counter.info.name));
             }
             Bound::Never => (0, Verdict::NotTested),
             Bound::Exactly(0) => (0, Verdict::Holds),
@@ -74,9 +74,11 @@ pub fn verify(
             verdict,
             counterexample,
             ..
-        } = report.property(counter.name()).expect("the model has it");
+        } = report
+            .property(counter.info.name)
+            .expect("the model has it");
         if ![expected, Verdict::Inconclusive].contains(verdict) {
-            return Err(Mismatch::NotConfirmed(counter));
+            return Err(Mismatch::NotConfirmed(counter.info.name));
         }
         Ok(counterexample.as_ref().map(|trace| {
             let path = retrace(&model, trace).expect("a trace follows its own model");
@@ -96,17 +98,17 @@ pub fn verify(
 
 /// Repeats a cycle at least three times, and until the counter is above its limit. Returns `None` unless each round
 /// returns to its state with a larger value.
-fn unroll(setting: &Setting, counter: Counter, cycle: &Cycle) -> Option<Witness> {
+fn unroll(setting: &Setting, counter: &'static Counter, cycle: &Cycle) -> Option<Witness> {
     let take = |from, actions: &[Action]| {
         actions.iter().try_fold(from, |(state, value, _), &action| {
-            let (effect, next) =
-                is_enabled(setting, &state, action).then(|| step(setting, &state, action))?;
-            let (update, observed) = counter.update(setting, &state, action, &effect, &next);
-            Some((next, update.apply(value), observed))
+            let step =
+                is_enabled(setting, &state, action).then(|| Step::take(setting, &state, action))?;
+            let (update, observed) = (counter.update)(&step);
+            Some((step.after, update.apply(value), observed))
         })
     };
     let entry = take(
-        (cycle.start, counter.initial(setting), false),
+        (cycle.start, (counter.initial)(setting), false),
         &cycle.prefix,
     )?;
     let (.., ends_observed) = take(entry, &cycle.round)?;
@@ -115,7 +117,7 @@ fn unroll(setting: &Setting, counter: Counter, cycle: &Cycle) -> Option<Witness>
     let mut rounds = Vec::new();
     let mut at = entry;
     let mut value = 0;
-    while rounds.len() < 3 || Some(value) <= counter.limit(setting) {
+    while rounds.len() < 3 || Some(value) <= counter.limit_in(setting) {
         at = take(at, &cycle.round).filter(|end| end.0 == entry.0)?;
         let (_, larger, observed) = take(at, tail)?;
         value = (observed && larger > value).then_some(larger)?;

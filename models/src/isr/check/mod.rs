@@ -9,15 +9,18 @@ use std::time::{Duration, Instant};
 
 use isrlab_checker::{Checker, PropertyReport, Report, StopReason, Verdict};
 use isrlab_sim::protocol::IsrProfile;
+use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
 use self::selection::settings;
 use super::bounds::graph::Graph;
 use super::bounds::verify::{Mismatch, verify};
 use super::bounds::{Bound, exact_bound};
+use super::counter::{Counter, Limit};
 use super::custom::coverage::RuleCoverage;
-use super::model::IsrModel;
-use super::properties::Counter;
+use super::custom::invariant::OWN;
+use super::model::{IsrModel, Monitor};
+use super::properties::{self, G1, G1_STRICT, HAS_COMMITTED, NEW_LEADER};
 use super::setting::{Behaviour, Setting, Start};
 use super::witness::Witness;
 use super::witness::scenario::scenario;
@@ -139,7 +142,7 @@ pub static CHECK: Check = Check {
 /// The result for one counter in one setting.
 struct Finding {
     setting: Setting,
-    counter: Counter,
+    counter: &'static Counter,
     verdict: Verdict,
     /// `None` if the graph analysis ended early.
     bound: Option<Bound>,
@@ -150,7 +153,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let request @ Request { values, limits, .. } = search.request;
     let mut settings = settings(values).map_err(|error| values.restore_argument(error))?;
     // With one follower this probe holds under rules that violate it with two.
-    if request.gate.requires(Counter::NewLeader.name()) && !values.is_given("followers") {
+    if request.gate.requires(NEW_LEADER.info.name) && !values.is_given("followers") {
         let of_rules = settings.iter().filter(|it| it.own_invariant().is_none());
         let with_two = of_rules.map(|it| Setting {
             followers: 2,
@@ -166,16 +169,16 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     };
     let names = own()
         .map(|it| &*it.name)
-        .chain(Counter::ALL.map(Counter::name));
+        .chain(properties::ALL.map(|it| it.info.name));
     request.validate(names.unique().collect(), [])?;
-    let mut counters = Counter::ALL.to_vec();
+    let mut counters = properties::ALL.to_vec();
     let has_reads = values.is_given("reads");
     counters.retain(|&it| {
-        let is_default = (!it.is_optional() || values.is_given("all"))
-            && !(has_reads && it == Counter::G1Strict);
+        let is_default =
+            (!it.is_optional || values.is_given("all")) && !(has_reads && it == G1_STRICT);
         is_default
-            || request.gate.requires(it.name())
-            || request.properties.iter().any(|name| name == it.name())
+            || request.gate.requires(it.info.name)
+            || request.properties.iter().any(|name| name == it.info.name)
     });
     let own_timeout =
         (limits.timeout.is_none() && limits.max_states.is_none()).then_some(OWN_TIMEOUT);
@@ -196,31 +199,19 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let mut searches = search.in_parallel(
         &order,
         |&(index, setting), limits, states| {
-            let counters = match Counter::own(setting) {
-                Some(own) => vec![own],
+            let mut counters = match setting.own_invariant() {
+                Some(_) => vec![OWN[0]],
                 // This setting was only added to test safety.
-                None if setting.reads.is_some() && !has_reads => {
-                    vec![Counter::HasCommitted, Counter::G1]
-                }
-                None => Vec::from_iter(
-                    Counter::ALL
-                        .into_iter()
-                        .filter(|it| counters.contains(it) && it.applies(setting)),
-                ),
+                None if setting.reads.is_some() && !has_reads => vec![HAS_COMMITTED, G1],
+                None => counters.clone(),
             };
+            counters.retain(|it| it.applies_to(setting));
             let mut limits = limits.clone();
             if let Some(timeout) = setting.custom.as_deref().and(own_timeout) {
                 limits.timeout = Some(timeout.saturating_sub(started.elapsed()));
             }
-            (
-                index,
-                analyse(
-                    setting,
-                    &counters,
-                    &coverage,
-                    &Budget::new(&limits, Some(states)),
-                ),
-            )
+            let budget = Budget::new(&limits, Some(states));
+            (index, analyse(setting, &counters, &coverage, &budget))
         },
         |(_, searched)| searched.as_ref().ok().map(|(report, _)| report),
     );
@@ -240,12 +231,12 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         results.reports.push(report);
         findings.extend(found);
     }
-    let own = own().map(|it| (Counter::Own(0), &*it.name, &*it.text));
+    let own = own().map(|it| (OWN[0], &*it.name, &*it.text));
     let built_in = counters
         .iter()
-        .map(|&it| (it, it.name(), it.info().statement));
+        .map(|&it| (it, it.info.name, it.info.statement));
     results.sentences = own
-        .unique()
+        .unique_by(|&(_, name, text)| (name, text))
         .chain(built_in)
         .map(|(counter, name, statement)| sentence(counter, name, statement, &findings))
         .filter(|it| !it.results.is_empty())
@@ -274,20 +265,25 @@ fn is_documented(profile: &str, property: &str) -> bool {
 /// Returns the bound of each counter, for the follower with the largest one. Adds the search to `coverage`.
 fn bounds(
     setting: &Setting,
-    counters: &[Counter],
+    counters: &[&'static Counter],
     coverage: &[RuleCoverage],
     budget: &Budget<'_>,
-) -> Result<Vec<(Counter, Bound)>, StopReason> {
+) -> Result<Vec<(&'static Counter, Bound)>, StopReason> {
     let graph = Graph::explore(setting, budget)?;
     for rule in coverage {
         rule.add(&graph, budget)?;
     }
-    let bound = |counter: &Counter| {
-        let bounds = counter
-            .for_each_follower(setting)
-            .into_iter()
+    let bound = |counter: &&'static Counter| {
+        let of_followers = match counter.invariant(setting) {
+            Some(own) if own.reads(StateQuantity::is_of_follower) => {
+                &OWN[..setting.followers.into()]
+            }
+            _ => &[*counter],
+        };
+        let bounds = of_followers
+            .iter()
             .rev()
-            .map(|counter| Ok((counter, exact_bound(&graph, counter, budget)?)));
+            .map(|&counter| Ok((counter, exact_bound(&graph, counter, budget)?)));
         let largest = bounds.process_results(|bounds| bounds.max_by_key(|(_, it)| it.size()));
         largest.map(|largest| largest.expect("there is a follower"))
     };
@@ -297,7 +293,7 @@ fn bounds(
 /// Finds the bounds in one setting, and confirms them.
 fn analyse(
     setting: &Setting,
-    counters: &[Counter],
+    counters: &[&'static Counter],
     coverage: &[RuleCoverage],
     budget: &Budget<'_>,
 ) -> Result<(Report, Vec<Finding>), Mismatch> {
@@ -327,7 +323,7 @@ fn analyse(
         .into_iter()
         .zip(witnesses)
         .map(
-            |((counter, bound), witness)| match bound.verdict(counter.limit(setting)) {
+            |((counter, bound), witness)| match bound.verdict(counter.limit_in(setting)) {
                 Verdict::Holds | Verdict::NotTested if !report.is_complete() => unknown(counter),
                 verdict => Finding {
                     verdict,
@@ -351,7 +347,7 @@ impl Finding {
     /// `search` is the report of stateright, whose properties are about the exact bounds. A property that holds gets
     /// its worst case instead of a counterexample, if the request names it.
     fn property(&self, search: &Report, request: &Request) -> PropertyReport {
-        let info = self.counter.info();
+        let info = self.counter.info;
         let (name, statement) = self.name_and_statement();
         let is_named = request.properties.iter().any(|it| it == name);
         let searched = search.property(info.name);
@@ -377,8 +373,8 @@ impl Finding {
     fn cell(&self, property: &PropertyReport, results: &Results) -> Cell {
         let setting = &self.setting;
         let counter = self.counter;
-        let unit = match counter {
-            Counter::NoFlapping => Some(("removals", 1)),
+        let unit = match counter.limit {
+            Limit::FiniteRemovals => Some(("removals", 1)),
             _ => counter
                 .is_duration(setting)
                 .then_some(("ms", setting.tick_ms)),
@@ -414,11 +410,14 @@ impl Finding {
             .witness
             .as_ref()
             .map(|it| it.value - u16::from(it.violates()));
-        let model = IsrModel::new(
-            setting.clone(),
-            counter,
-            counter.limit(setting).or(reached).unwrap_or(0),
-        );
+        let model = IsrModel {
+            setting: setting.clone(),
+            monitors: vec![Monitor {
+                counter,
+                max: counter.limit_in(setting).or(reached).unwrap_or(0),
+                exact: None,
+            }],
+        };
         let witness = self.witness.clone();
         Cell {
             profile: setting.profile_name().to_owned(),
@@ -438,13 +437,13 @@ impl Finding {
 
     /// Returns its bound in a few words; empty if the counter has no unit.
     fn detail(&self) -> String {
-        match (&self.bound, self.counter) {
+        match (&self.bound, self.counter.limit) {
             (Some(Bound::Unbounded(_)), _) => "no limit".to_owned(),
-            (Some(Bound::Exactly(0)), Counter::G1) => "always".to_owned(),
-            (Some(Bound::Exactly(0)), Counter::NoFlapping) => "never".to_owned(),
-            (Some(Bound::Exactly(1)), Counter::NoFlapping) => "once".to_owned(),
-            (Some(Bound::Exactly(count)), Counter::NoFlapping) => format!("{count} times"),
-            (Some(Bound::Exactly(ticks)), counter) if counter.is_duration(&self.setting) => {
+            (Some(Bound::Exactly(0)), _) if self.counter == G1 => "always".to_owned(),
+            (Some(Bound::Exactly(0)), Limit::FiniteRemovals) => "never".to_owned(),
+            (Some(Bound::Exactly(1)), Limit::FiniteRemovals) => "once".to_owned(),
+            (Some(Bound::Exactly(count)), Limit::FiniteRemovals) => format!("{count} times"),
+            (Some(Bound::Exactly(ticks)), _) if self.counter.is_duration(&self.setting) => {
                 self.setting.time(*ticks)
             }
             _ => String::new(),
@@ -453,9 +452,9 @@ impl Finding {
 }
 
 /// Returns the worst result of each rule for a property. `findings` are in the order of [`Results::matrix`].
-fn sentence(counter: Counter, name: &str, statement: &str, findings: &[Finding]) -> Sentence {
-    let info = counter.info();
-    let is_own = matches!(counter, Counter::Own(..));
+fn sentence(counter: &Counter, name: &str, statement: &str, findings: &[Finding]) -> Sentence {
+    let info = counter.info;
+    let is_own = OWN.contains(&counter);
     let result = |profile: &str| {
         let of_rule = findings.iter().enumerate().filter(|(_, it)| {
             it.setting.profile_name() == profile && it.name_and_statement() == (name, statement)
@@ -474,15 +473,15 @@ fn sentence(counter: Counter, name: &str, statement: &str, findings: &[Finding])
         let mut detail = worst.map_or(String::new(), |(_, it)| it.detail());
         if (verdict, with_one) == (Verdict::Violated, Some(Verdict::Holds)) {
             detail += " with 2 followers";
-        } else if (counter, verdict) == (Counter::NewLeader, Verdict::Holds) && !has_two {
+        } else if (counter, verdict) == (NEW_LEADER, Verdict::Holds) && !has_two {
             // No built-in rule keeps it with two.
             detail += "with 1 follower";
         }
         // An invariant in one rule's file does not apply to the others.
         let is_expected = !is_own
-            && findings
-                .iter()
-                .any(|it| it.setting.profile_name() == profile && counter.is_promised(&it.setting));
+            && findings.iter().any(|it| {
+                it.setting.profile_name() == profile && (counter.is_promised)(&it.setting)
+            });
         (worst.is_some() || is_expected).then(|| ProfileResult {
             profile: profile.to_owned(),
             condition: None,

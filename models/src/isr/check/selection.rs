@@ -9,9 +9,8 @@ use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, iproduct};
 
 use crate::error::CheckError;
-use crate::isr::custom::{Custom, MAX_TICKS};
-use crate::isr::properties::Counter;
-use crate::isr::setting::{Behaviour, LimitedReads, Setting, Start};
+use crate::isr::properties;
+use crate::isr::setting::{Behaviour, Custom, LimitedReads, MAX_TICKS, Setting, Start};
 use crate::parameter::{Values, in_range};
 
 /// Returns the settings that `check isr` searches for these values.
@@ -88,7 +87,7 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
         let rule = rule.map(|index| &definitions.rules[index]);
         let shared = definitions.invariants.iter().map(|it| &it.1);
         let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
-        let mut names = [&Counter::ALL.map(Counter::name)[..], &[ALLOW_ALL]].concat();
+        let mut names = [&properties::ALL.map(|it| it.info.name)[..], &[ALLOW_ALL]].concat();
         for invariant in [None].into_iter().chain(invariants.map(Some)) {
             if rule.is_none() && invariant.is_none() {
                 defaults.push(built_in(&base, values)?);

@@ -9,7 +9,8 @@ use itertools::Itertools;
 
 use crate::check::Results;
 use crate::check::summary::{enforced, passing, profiles_with};
-use crate::isr::properties::Counter;
+use crate::isr::counter::Counter;
+use crate::isr::properties::{self, G1, G2, G2_AT_REMOVAL, STAYS_IN_ISR};
 use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
@@ -27,18 +28,18 @@ pub(super) fn origin(setting: &Setting) -> &'static str {
 }
 
 pub(super) fn summarize(results: &mut Results) {
-    let rules = |counter: Counter, verdict| {
+    let rules = |counter: &Counter, verdict| {
         let sentence = results
             .sentences
             .iter()
-            .find(|it| it.property == counter.name());
+            .find(|it| it.property == counter.info.name);
         sentence.map_or(Vec::new(), |it| it.profiles_with(verdict))
     };
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
     if results.survey
-        && rules(Counter::StaysInIsr, Verdict::Violated).contains(&Pre4485.name())
-        && rules(Counter::StaysInIsr, Verdict::Holds).contains(&Post4485.name())
+        && rules(STAYS_IN_ISR, Verdict::Violated).contains(&Pre4485.name())
+        && rules(STAYS_IN_ISR, Verdict::Holds).contains(&Post4485.name())
     {
         lines.push("The fix works: pre-4485 removes a follower that keeps up, and post-4485, as merged, does not.".to_owned());
         violating.retain(|rule| *rule != Pre4485.name());
@@ -48,12 +49,10 @@ pub(super) fn summarize(results: &mut Results) {
         lines.extend(passing(results));
     } else if results.reports.iter().all(|it| it.is_complete()) {
         let [g1, g2, at_removal] =
-            [Counter::G1, Counter::G2, Counter::G2AtRemoval].map(|counter| {
-                match rules(counter, Verdict::Holds) {
-                    holding if holding.is_empty() => "none".to_owned(),
-                    holding if holding.len() == results.origins.len() => "each profile".to_owned(),
-                    holding => listed(&holding, "and"),
-                }
+            [G1, G2, G2_AT_REMOVAL].map(|counter| match rules(counter, Verdict::Holds) {
+                holding if holding.is_empty() => "none".to_owned(),
+                holding if holding.len() == results.origins.len() => "each profile".to_owned(),
+                holding => listed(&holding, "and"),
             });
         lines.push(format!("The ticket's G1 holds under {g1}, G2 under {g2}, and G2 at a removal under {at_removal}."));
     }
@@ -65,19 +64,10 @@ fn failures(results: &Results, rule: &str) -> String {
     let violated =
         enforced(results).filter(|it| it.profiles_with(Verdict::Violated).contains(&rule));
     let phrases = violated.map(|sentence| {
-        match Counter::ALL
-            .iter()
-            .find(|it| it.name() == sentence.property)
-        {
-            Some(Counter::StaysInIsr) => "remove a follower that keeps up".to_owned(),
-            Some(Counter::LeavesIsr) => "keep a stopped follower in the ISR forever".to_owned(),
-            Some(Counter::CommitsResume) => "stop commits forever".to_owned(),
-            Some(Counter::RejoinsIsr) => {
-                "keep a recovered follower out of the ISR forever".to_owned()
-            }
-            Some(Counter::NoFlapping) => "flap without end".to_owned(),
-            _ => format!("violate {}", sentence.property),
-        }
+        let name = &sentence.property;
+        let counter = properties::ALL.iter().find(|it| it.info.name == name);
+        let harm = counter.and_then(|it| it.harm);
+        harm.map_or_else(|| format!("violate {name}"), str::to_owned)
     });
     format!("{rule} can {}.", listed(&phrases.collect_vec(), "and"))
 }

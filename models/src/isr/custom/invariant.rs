@@ -1,17 +1,36 @@
-//! Evaluates the user's invariants along a step of the model.
+//! The user's invariants as properties of the model.
 //!
 //! There is always a leader. `faults` is the number of followers that are not diligent.
 
 use isrlab_sim::protocol::{LeaderSettings, TimeMs};
 use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 
+use crate::isr::counter::{Counter, DEFAULTS, Limit, Step, Update, violated_if};
 use crate::isr::setting::Setting;
 use crate::isr::state::{State, expand};
 use crate::isr::step::Action;
 
+/// The setting's invariant, for each follower.
+pub const OWN: [&Counter; 2] = [&own::<0>(), &own::<1>()];
+
+const fn own<const FOLLOWER: usize>() -> Counter {
+    Counter {
+        applies: |setting| setting.own_invariant().is_some(),
+        update: |step| update(step, FOLLOWER),
+        limit: Limit::Own(FOLLOWER),
+        explain: |end| match end.setting.own_invariant() {
+            Some(own) if own.invariant.within.is_some() => {
+                end.lasted("the condition has been false")
+            }
+            _ => (DEFAULTS.explain)(end),
+        },
+        ..DEFAULTS
+    }
+}
+
 /// The result of an invariant at one instant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
+enum Status {
     /// The premise is false.
     Idle,
     Satisfied,
@@ -19,24 +38,29 @@ pub(crate) enum Status {
     Unmet,
 }
 
-/// Returns the status for the follower at `index` before, during and after a step.
-///
-/// Only a tick takes time. All ages and constants are whole ticks, so its middle stands for all of
-/// it. That makes `>` and `>=` exact.
-pub(crate) fn statuses(
-    invariant: &Invariant,
-    index: usize,
-    setting: &Setting,
-    (before, action, after): (&State, Action, &State),
-) -> [Status; 3] {
-    let leader = setting.leader();
-    let at = |state, delay_ms| status(invariant, index, setting, &leader, state, delay_ms);
-    let first = at(before, 0);
-    let during = match action {
-        Action::Tick => at(before, setting.tick_ms / 2),
-        _ => first,
+/// With `within`, counts the consecutive ticks with the premise and without the condition. Otherwise any such
+/// instant is a violation.
+fn update(step: &Step<'_>, index: usize) -> (Update, bool) {
+    let setting = step.setting;
+    let Some(own) = setting.own_invariant() else {
+        return Update::Keep.given(false);
     };
-    [first, during, at(after, 0)]
+    let leader = setting.leader();
+    let at = |state, delay_ms| status(&own.invariant, index, setting, &leader, state, delay_ms);
+    // The state before the step counts too, because no step leads into an initial state.
+    let before = at(step.before, 0);
+    // All ages and constants are whole ticks, so the middle of a tick stands for all of it. That makes `>` and `>=` exact.
+    let during = match step.action {
+        Action::Tick => at(step.before, setting.tick_ms / 2),
+        _ => before,
+    };
+    let statuses = [before, during, at(&step.after, 0)];
+    let update = match (&own.invariant.within, before, during) {
+        (None, ..) => violated_if(statuses.contains(&Status::Unmet)),
+        (_, Status::Unmet, Status::Unmet) => step.ticks_while(true),
+        _ => Update::Set((during == Status::Unmet).into()),
+    };
+    update.given(statuses != [Status::Idle; 3])
 }
 
 fn status(

@@ -1,5 +1,6 @@
 //! A run that reaches the bound of a counter, and its story in Kafka's terms.
 
+mod describe;
 pub(super) mod scenario;
 pub(super) mod schedule;
 
@@ -11,18 +12,18 @@ use itertools::Itertools;
 use strum::VariantNames;
 
 use self::schedule::{Schedule, Snapshot};
-use super::properties::Counter;
+use super::counter::{Counter, End, Limit};
 use super::setting::{Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect, step};
-use crate::text::{capitalize, counted, or_unknown};
+use crate::text::{capitalize, or_unknown};
 
 /// A run at whose end a counter has its largest value. It is a counterexample if that is above the counter's limit.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Witness {
     pub(crate) setting: Setting,
     /// The counter whose bound the run reaches.
-    pub counter: Counter,
+    pub counter: &'static Counter,
     /// The value of the counter at the end.
     pub(crate) value: u16,
     pub(crate) start: State,
@@ -37,7 +38,7 @@ impl Witness {
         !self.rounds.is_empty()
             || self
                 .counter
-                .limit(&self.setting)
+                .limit_in(&self.setting)
                 .is_some_and(|limit| self.value > limit)
     }
 
@@ -98,74 +99,20 @@ impl Witness {
 
     fn conclusion(&self, end: &Snapshot) -> Vec<String> {
         let setting = &self.setting;
-        let time = setting.time(self.value);
-        let finding = match self.counter {
-            Counter::StaysInIsr | Counter::NewLeader => {
-                format!(
-                    "broker 2 is outside the ISR, although it fetches at least every {}",
-                    setting.time(setting.gap)
-                )
-            }
-            Counter::HasCommitted => {
-                let violated = self
-                    .last_step()
-                    .0
-                    .violated
-                    .expect("the last step sets the counter");
-                format!(
-                    "the last step has broken the invariant \"{}\"",
-                    violated.sentence()
-                )
-            }
-            Counter::HighWatermarkAdvances => {
-                "the high watermark is below every replica that it may wait for".to_owned()
-            }
-            Counter::Monotone => {
-                "a follower's lag has risen without an append, or faster than the clock".to_owned()
-            }
-            Counter::G1 => {
-                format!("broker 2 is in the ISR, and has been below the high watermark for {time}")
-            }
-            Counter::LeavesIsr => format!(
-                "broker 2 is in the ISR, and has lacked records without fetching for {time}"
-            ),
-            Counter::CommitsResume => {
-                format!("the high watermark has stood still for {time}, although appends continue")
-            }
-            Counter::RejoinsIsr => format!("broker 2 has kept up outside the ISR for {time}"),
-            Counter::NoFlapping => format!(
-                "broker 2 has had {} while it kept up",
-                counted(self.value, "removal")
-            ),
-            Counter::G1Strict => {
-                format!("broker 2 is in the ISR, and lacks a record that is {time} old")
-            }
-            Counter::G2 | Counter::G2AtRemoval => format!(
-                "broker 2 is outside the ISR, although it read to the log end at {}",
-                setting.time(end.tick + u32::from(self.value) - u32::from(setting.lag) - 1)
-            ),
-            Counter::NoInstantRejoin => "a fetch would add broker 2 to the ISR again".to_owned(),
-            Counter::LagDrains => {
-                format!("broker 2 has kept up for {time} without an append, and its lag is not 0")
-            }
-            Counter::CommitsAlone => {
-                format!("broker 1 has been alone in the ISR with uncommitted records for {time}")
-            }
-            Counter::Own(index) => {
-                let index = usize::from(index);
-                let state = if self.counter.is_duration(setting) {
-                    format!("has been false for {time}")
-                } else {
-                    "has just been violated".to_owned()
-                };
-                let offset = or_unknown(Some(end.known_leo[index]).filter(|&it| it >= 0));
-                format!(
-                    "the condition {state}. The last fetch offset of {} is {offset}, and it {}",
-                    broker(index + 1),
-                    caught_up(setting, end, index)
-                )
-            }
-        };
+        let mut finding = (self.counter.explain)(&End {
+            setting,
+            tick: end.tick,
+            effect: self.last_step().0,
+            value: self.value,
+        });
+        if let Limit::Own(index) = self.counter.limit {
+            let offset = or_unknown(Some(end.known_leo[index]).filter(|&it| it >= 0));
+            finding += &format!(
+                ". The last fetch offset of {} is {offset}, and it {}",
+                broker(index + 1),
+                caught_up(setting, end, index)
+            );
+        }
         let forever = if self.rounds.is_empty() {
             ""
         } else {

@@ -1,54 +1,77 @@
 //! The properties of a reported lag.
 
-use isrlab_checker::{PropertyDef, PropertyInfo};
+use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::Property;
 use isrlab_sim::properties::lag::{LagReport, MirrorProgress};
 
 use super::MirrorLag;
-use crate::lag_summary::{MONOTONE, RISE_IS_REAL, guarantee};
+use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
 use crate::mirror_lag::state::MirrorState;
+use crate::property::{PropertyDef, shared};
+use crate::text::or_unknown;
 
 const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.quiet_lag.is_some(),
         holds: |_, state| !state.rose,
+        explain: explain_rise,
     },
     PropertyDef {
         info: RISE_IS_REAL,
         premise: |_, state| state.quiet_lag.is_some(),
         holds: |_, state| !state.rose_alone,
+        explain: explain_rise,
     },
     PropertyDef {
-        info: guarantee(Property::LagReachesZero),
+        info: shared(Property::LagReachesZero),
         premise: is_settled,
         holds: |model, state| !is_settled(model, state) || state.reported() == Some(0),
+        explain: explain_lag,
     },
     PropertyDef {
-        info: guarantee(Property::LagNeverNegative),
+        info: shared(Property::LagNeverNegative),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| state.reported().is_none_or(|lag| lag >= 0),
+        explain: explain_lag,
     },
     PropertyDef {
-        info: guarantee(Property::LagNeverUnderstated),
+        info: shared(Property::LagNeverUnderstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
             let end = state.seen_end.into();
             lag_of_this_topic(state).is_none_or(|lag| !state.is_understated(LagReport { lag, end }))
         },
+        explain: |_, _, state| {
+            let (lag, end) = (or_unknown(state.reported()), state.seen_end);
+            let backlog = state.backlog_in(0..end.into());
+            format!("The lag is {lag}, but the backlog below LEO {end} is {backlog}.")
+        },
     },
     PropertyDef {
-        info: guarantee(Property::LagNeverOverstated),
+        info: shared(Property::LagNeverOverstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| !state.overstated,
+        explain: |model, _, state| {
+            let (lag, max) = (or_unknown(state.reported()), state.lag_limit(model.profile));
+            format!(
+                "The lag is {lag}, but the backlog and the age of the inputs explain only {max}."
+            )
+        },
     },
     PropertyDef {
-        info: guarantee(Property::CommitsAcknowledged),
+        info: shared(Property::CommitsAcknowledged),
         premise: |_, state| state.committable.is_some(),
         holds: |_, state| {
             state
                 .committable
                 .is_none_or(|it| state.may_commit(it.into()))
+        },
+        explain: |_, _, state| {
+            format!(
+                "A flush stores offset {}, but the target has not acknowledged every record up to it.",
+                or_unknown(state.committable)
+            )
         },
     },
     PropertyDef {
@@ -59,6 +82,10 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         ),
         premise: |_, state| state.lro.is_some(),
         holds: |_, state| !state.lro_went_back,
+        explain: |_, before, state| {
+            let [from, to] = [before.lro, state.lro].map(or_unknown);
+            format!("The LRO fell from {from} to {to}.")
+        },
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
@@ -68,6 +95,10 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         ),
         premise: |_, state| state.leo.is_none() || state.lro.is_none(),
         holds: |_, state| state.reported().is_none() || state.leo.is_some() && state.lro.is_some(),
+        explain: |_, _, state| {
+            let (lag, lro) = (or_unknown(state.reported()), or_unknown(state.lro));
+            format!("The lag is {lag}, but the LRO is {lro}.")
+        },
     },
 ];
 
@@ -79,6 +110,10 @@ const FRESH: PropertyDef<MirrorLag> = PropertyDef {
     ),
     premise: |_, state| lag_of_this_topic(state).is_some(),
     holds: |_, state| lag_of_this_topic(state).is_none() || state.leo_age <= 3,
+    explain: |_, _, state| {
+        let (lag, age) = (or_unknown(state.reported()), state.leo_age);
+        format!("The LEO behind the lag of {lag} is {age} ticks old.")
+    },
 };
 
 /// Returns the properties that apply to a model.
@@ -101,4 +136,19 @@ fn is_settled(model: &MirrorLag, state: &MirrorState) -> bool {
         && state.in_target != 0
         && state.responses_since_done == 2
         && (!model.profile.reads_flushes() || state.stored == state.committable)
+}
+
+fn explain_rise(_: &MirrorLag, before: &MirrorState, state: &MirrorState) -> String {
+    format!(
+        "The lag rose from {} to {} without new records. The backlog was {} and is {}.",
+        before.quiet_lag.unwrap_or(0),
+        or_unknown(state.reported()),
+        before.quiet_backlog,
+        state.quiet_backlog
+    )
+}
+
+fn explain_lag(_: &MirrorLag, _: &MirrorState, state: &MirrorState) -> String {
+    let lag = or_unknown(state.reported());
+    format!("The lag is {lag}, but the backlog is {}.", state.backlog())
 }

@@ -1,46 +1,53 @@
 //! The properties of the reported lag and of the share partition.
 
-use isrlab_checker::{PropertyDef, PropertyInfo};
+use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::share::RecordState;
 
-use super::ShareLag;
-use crate::bit_set::below;
-use crate::lag_summary::{MONOTONE, RISE_IS_REAL, guarantee};
+use super::{ShareAction, ShareLag};
+use crate::bit_set::{below, members};
+use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
+use crate::property::{PropertyDef, shared};
 use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
+use crate::text::or_unknown;
 
-pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
+const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.last_quiet_lag.is_some(),
         holds: |_, state| !state.rose,
+        explain: explain_rise,
     },
     PropertyDef {
         info: RISE_IS_REAL,
         premise: |_, state| state.last_quiet_lag.is_some(),
         holds: |_, state| !state.rose_alone,
+        explain: explain_rise,
     },
     PropertyDef {
-        info: guarantee(Property::LagExact),
+        info: shared(Property::LagExact),
         premise: is_current,
         holds: |model, state| {
             !is_current(model, state) || model.lag_if_reported(state) == Some(state.backlog())
         },
+        explain: explain_lag,
     },
     PropertyDef {
-        info: guarantee(Property::LagNeverNegative),
+        info: shared(Property::LagNeverNegative),
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| model.lag_if_reported(state).is_none_or(|lag| lag >= 0),
+        explain: explain_lag,
     },
     PropertyDef {
-        info: guarantee(Property::LagNeverUnderstated),
+        info: shared(Property::LagNeverUnderstated),
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| {
             model
                 .lag_if_reported(state)
                 .is_none_or(|lag| lag >= state.backlog())
         },
+        explain: explain_lag,
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
@@ -52,11 +59,20 @@ pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
         holds: |_, state| {
             !state.leader_is_current() || state.start_offset >= state.start_offset_max
         },
+        explain: |_, _, state| {
+            let (from, to) = (state.start_offset_max, state.start_offset);
+            format!("The leader's start offset fell from {from} to {to}.")
+        },
     },
     PropertyDef {
-        info: guarantee(Property::NoRecordSkipped),
+        info: shared(Property::NoRecordSkipped),
         premise: |_, state| state.leader_is_current() && state.end_offset > 0,
         holds: |_, state| !state.leader_is_current() || lost_records(state) == 0,
+        explain: |_, _, state| {
+            let record = members(lost_records(state)).next().unwrap_or(0);
+            let leader = state.leader_epoch + 1;
+            format!("Record {record} is not finished, but broker {leader} has skipped it.")
+        },
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -66,13 +82,25 @@ pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
         ),
         premise: |_, state| state.persisted.count > Some(0),
         holds: |_, state| !state.count_fell,
+        explain: |_, before, state| {
+            let [from, to] = [before, state].map(|it| or_unknown(it.persisted.count));
+            format!("The delivery complete count fell from {from} to {to}.")
+        },
     },
     PropertyDef {
-        info: guarantee(Property::AcquiredUntilExpiry),
-        premise: |_, state| acquired(state).next().is_some(),
-        holds: |_, state| acquired(state).all(|record| record.locked),
+        info: shared(Property::AcquiredUntilExpiry),
+        premise: |_, state| state.records.iter().any(is_acquired),
+        holds: |_, state| !state.records.iter().any(lacks_lock),
+        explain: |_, _, state| {
+            let record = state.records.iter().position(lacks_lock).unwrap_or(0);
+            format!("Record {record} is acquired again, but its lock has already expired.")
+        },
     },
 ];
+
+pub(crate) fn of(_: &ShareLag) -> impl Iterator<Item = PropertyDef<ShareLag>> {
+    PROPERTIES.into_iter()
+}
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
 fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
@@ -84,14 +112,33 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
 }
 
 /// Returns the offsets that are neither finished nor tracked, as a bit set.
-pub(crate) fn lost_records(state: &ShareLagState) -> u8 {
+fn lost_records(state: &ShareLagState) -> u8 {
     let in_flight = below(state.end_offset) & !below(state.start_offset);
     below(state.start_offset) & !state.done | in_flight & !state.tracked()
 }
 
-fn acquired(state: &ShareLagState) -> impl Iterator<Item = &RecordSlot> {
-    state
-        .records
-        .iter()
-        .filter(|record| record.state == Some(RecordState::Acquired))
+fn is_acquired(record: &RecordSlot) -> bool {
+    record.state == Some(RecordState::Acquired)
+}
+
+fn lacks_lock(record: &RecordSlot) -> bool {
+    is_acquired(record) && !record.locked
+}
+
+fn explain_rise(_: &ShareLag, before: &ShareLagState, state: &ShareLagState) -> String {
+    let [from, to] = [before, state].map(|it| it.last_quiet_lag.unwrap_or(0));
+    let change = if state.rose_alone {
+        "did not rise"
+    } else {
+        "rose too"
+    };
+    format!(
+        "The lag rose from {from} to {to} without new records. The backlog {change}, and is {}.",
+        state.backlog()
+    )
+}
+
+fn explain_lag(model: &ShareLag, _: &ShareLagState, state: &ShareLagState) -> String {
+    let reading = model.action_label(state, &ShareAction::SecondReading);
+    format!("The backlog is {}, but {reading}.", state.backlog())
 }

@@ -249,6 +249,6 @@ impl Model for Timestamps {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties_of(properties::of(self))
+        properties_of(properties::of(self).map(|it| (it.info, it.premise, it.holds)))
     }
 }

@@ -2,42 +2,53 @@
 //!
 //! A *probe* is a property that does not affect the exit code.
 
-use isrlab_checker::{PropertyDef, PropertyInfo};
-use isrlab_sim::properties::timestamps::log_append_time_is_monotonic;
+use isrlab_checker::PropertyInfo;
+use isrlab_sim::properties::timestamps::{
+    batch_times, create_time_within_limits, log_append_time_is_monotonic,
+};
 use isrlab_sim::properties::{Checked, Property};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::TimeIndex;
 
 use super::Timestamps;
-use crate::lag_summary::guarantee;
-use crate::timestamps::state::{Entry, TimestampState};
+use crate::property::{PropertyDef, shared};
+use crate::timestamps::state::{Entry, TimestampState, time};
 
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
 /// Defines a guarantee that is checked at each append, as in runs.
 macro_rules! of_append {
-    ($property:ident) => {
+    ($property:ident, $explain:expr) => {
         PropertyDef {
-            info: guarantee(Property::$property),
+            info: shared(Property::$property),
             premise: |_, state| {
                 let Checked { held, violated } = state.checked;
                 held.contains(Property::$property) || violated.contains(Property::$property)
             },
             holds: |_, state| !state.checked.violated.contains(Property::$property),
+            explain: $explain,
         }
     };
 }
 
 const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
-    of_append!(CreateTimeWithinLimits),
-    of_append!(RejectedLeavesLog),
+    of_append!(CreateTimeWithinLimits, |model, before, state| {
+        let is_valid = |it: &Entry| create_time_within_limits(&model.policy(), it.stored, it.clock);
+        let Some(entry) = state.records().iter().find(|it| !is_valid(it)) else {
+            return explain_kept(model, before, state);
+        };
+        let (stored, clock) = (time(entry.stored), entry.clock);
+        format!("The time {stored} is stored, but is outside the limits of a clock at {clock}.")
+    }),
+    of_append!(RejectedLeavesLog, explain_kept),
 ];
 
 const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
-        info: guarantee(Property::LogAppendTimeMonotonic),
+        info: shared(Property::LogAppendTimeMonotonic),
         premise: |_, state| neighbours(state, u8::eq).next().is_some(),
         holds: |_, state| neighbours(state, u8::eq).all(is_monotonic),
+        explain: explain_fall,
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -47,13 +58,27 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
         ),
         premise: |_, state| neighbours(state, u8::ne).next().is_some(),
         holds: |_, state| neighbours(state, u8::ne).all(is_monotonic),
+        explain: explain_fall,
     },
 ];
 
 const BATCHES: [PropertyDef<Timestamps>; 3] = [
-    of_append!(ValidIsAccepted),
-    of_append!(WholeBatch),
-    of_append!(BatchTime),
+    of_append!(ValidIsAccepted, |_, _, _| {
+        "Every time in the rejected batch is valid.".into()
+    }),
+    of_append!(WholeBatch, explain_kept),
+    of_append!(BatchTime, |model, before, state| {
+        let batch @ [first, ..] = &state.records()[before.length.into()..] else {
+            return explain_kept(model, before, state);
+        };
+        let sent = batch.iter().map(|it| it.sent);
+        let (largest, header) = batch_times(&model.policy(), sent, first.clock);
+        let [actual, expected] = match first.header {
+            Some(actual) if actual != header => [actual, header].map(time),
+            _ => [first.batch_max, largest].map(time),
+        };
+        format!("The batch has the time {actual}, but should have {expected}.")
+    }),
 ];
 
 const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
@@ -65,6 +90,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
         ),
         premise: |_, state| is_out_of_order(state),
         holds: |_, state| wrong_lookup(state, by_running_maximum).is_none(),
+        explain: |_, _, state| explain_lookup(state, by_running_maximum),
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -74,17 +100,18 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
         ),
         premise: |_, state| is_out_of_order(state),
         holds: |_, state| wrong_lookup(state, by_binary_search).is_none(),
+        explain: |_, _, state| explain_lookup(state, by_binary_search),
     },
 ];
 
 /// Returns the properties that apply to a model.
-pub(crate) fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
+pub(crate) fn of(model: &Timestamps) -> impl Iterator<Item = PropertyDef<Timestamps>> {
     let of_type = if model.is_create_time() {
         CREATE_TIME
     } else {
         LOG_APPEND_TIME
     };
-    of_type.into_iter().chain(BATCHES).chain(LOOKUPS).collect()
+    of_type.into_iter().chain(BATCHES).chain(LOOKUPS)
 }
 
 /// Returns the pairs of neighbouring records whose epochs have this relation.
@@ -109,12 +136,11 @@ fn is_out_of_order(state: &TimestampState) -> bool {
         .any(|pair| pair[1].stored < pair[0].stored)
 }
 
+type Search = fn(&[Entry], TimeMs) -> Option<usize>;
+
 /// Returns a time for which `search` and a scan of the whole log differ, and the results of both.
 /// It tries each stored timestamp and the next higher one.
-pub(crate) fn wrong_lookup(
-    state: &TimestampState,
-    search: fn(&[Entry], TimeMs) -> Option<usize>,
-) -> Option<(TimeMs, [Option<usize>; 2])> {
+fn wrong_lookup(state: &TimestampState, search: Search) -> Option<(TimeMs, [Option<usize>; 2])> {
     let records = state.records();
     let targets = records
         .iter()
@@ -130,7 +156,7 @@ pub(crate) fn wrong_lookup(
 }
 
 /// Searches like Kafka: a time index of the running maximum of whole batches gives the offset to start at.
-pub(crate) fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
+fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
     let mut index = TimeIndex::default();
     for (offset, entry) in records.iter().enumerate() {
         let is_last = entry.batch_index + 1 == entry.batch_size;
@@ -141,7 +167,24 @@ pub(crate) fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usiz
 }
 
 /// Searches by bisection, which assumes sorted timestamps.
-pub(crate) fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
+fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
     let offset = records.partition_point(|entry| entry.stored < time);
     (offset < records.len()).then_some(offset)
+}
+
+fn explain_lookup(state: &TimestampState, search: Search) -> String {
+    let (time, offsets) = wrong_lookup(state, search).expect("the property is violated");
+    let [found, right] = offsets.map(|it| it.map_or("nothing".into(), |at| format!("offset {at}")));
+    format!("A search for the time {time} finds {found}, but should find {right}.")
+}
+
+fn explain_fall(_: &Timestamps, _: &TimestampState, state: &TimestampState) -> String {
+    let pair = state.records().windows(2).rfind(|it| !is_monotonic(it));
+    let [from, to] = [0, 1].map(|at| pair.expect("the property is violated")[at].stored);
+    format!("LogAppendTime fell from {from} to {to}.")
+}
+
+fn explain_kept(_: &Timestamps, before: &TimestampState, state: &TimestampState) -> String {
+    let kept = state.length - before.length;
+    format!("The log keeps {kept} of the batch's records.")
 }

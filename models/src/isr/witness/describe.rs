@@ -1,0 +1,123 @@
+//! The names and the variables of the model, for reports and for stateright's Explorer.
+
+use isrlab_checker::trace::{Value, Variable};
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
+
+use crate::isr::model::{IsrModel, Monitor, MonitoredState};
+use crate::isr::state::UNKNOWN;
+use crate::isr::step::Action;
+use crate::macros::action_kinds_from_variants;
+
+impl IsrModel {
+    /// Formats a distance below the leader's log end offset, in records.
+    fn format_below_leo(&self, distance: u8) -> String {
+        match distance {
+            UNKNOWN => "unknown".to_owned(),
+            0 => "LEO".to_owned(),
+            _ => format!("LEO − {}", self.setting.records(distance)),
+        }
+    }
+
+    /// Formats an age that saturates at `cap` ticks.
+    fn format_age(&self, ticks: u8, cap: u8) -> String {
+        self.setting.time(ticks) + if ticks < cap { "" } else { " or more" }
+    }
+}
+
+impl Describe for IsrModel {
+    const EVALUATES_IN_ONE_PASS: bool = true;
+
+    fn evaluate(&self, state: &MonitoredState) -> PropertyResults {
+        self.results(state)
+    }
+
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        let has_exact = self.monitors.iter().any(|it| it.exact.is_some());
+        let infos = self.monitors.iter().map(|it| it.counter.info);
+        infos.chain(has_exact.then_some(Self::EXACT)).collect()
+    }
+
+    action_kinds_from_variants!();
+
+    fn has_kind(&self, kind: &str) -> bool {
+        kind != "return" || self.setting.may_recover()
+    }
+
+    fn title(&self) -> String {
+        format!("isr {}", self.setting)
+    }
+
+    fn action_label(&self, _: &MonitoredState, action: &Action) -> String {
+        action.label(&self.setting)
+    }
+
+    fn variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
+        let setting = &self.setting;
+        let state = &monitored.state;
+        let members = (1..=3u8).filter(|broker| state.isr >> (broker - 1) & 1 == 1);
+        let until_check = if state.check_due {
+            0
+        } else {
+            setting.period - state.phase
+        };
+        let mut variables = vec![
+            Variable::new(
+                "high watermark",
+                self.format_below_leo(state.high_watermark),
+            ),
+            Variable::new("ISR", Value::set(members)),
+            Variable::new("next ISR check in", setting.time(until_check)),
+        ];
+        let kept = setting.abstraction();
+        for (broker, follower) in (2..).zip(&state.followers[..setting.followers.into()]) {
+            let offsets = [
+                ("log end", follower.actual_leo),
+                ("last fetch offset", follower.known_leo),
+                ("LEO at its last fetch", follower.leader_leo_at_fetch),
+            ];
+            let ages = [
+                (
+                    "since caught up",
+                    follower.caught_up_age,
+                    kept.caught_up_cap,
+                ),
+                // The age of a diligent follower's fetch is always exact.
+                (
+                    "since its last fetch",
+                    follower.fetch_age,
+                    setting.fetch_cap(follower.diligent) + u8::from(follower.diligent),
+                ),
+                (
+                    "since its ISR change",
+                    follower.isr_change_age,
+                    kept.isr_change_cap,
+                ),
+                ("timer", follower.timer_age, kept.timer_cap),
+            ];
+            let ages = ages.into_iter().filter(|&(.., cap)| cap > 0);
+            let values = offsets
+                .into_iter()
+                .map(|(name, distance)| (name, self.format_below_leo(distance)))
+                .chain(ages.map(|(name, age, cap)| (name, self.format_age(age, cap))))
+                .chain([("keeps up", follower.diligent.to_string())]);
+            variables.extend(
+                values
+                    .map(|(name, value)| Variable::new(format!("broker {broker}: {name}"), value)),
+            );
+        }
+        for (&Monitor { counter, max, .. }, value) in self.monitors.iter().zip(monitored.values) {
+            let [value, max] = [value, max].map(|it| {
+                if counter.is_duration(setting) {
+                    setting.time(it)
+                } else {
+                    it.to_string()
+                }
+            });
+            variables.push(Variable::new(
+                format!("{}, with a limit of {max}", counter.name_in(setting)),
+                value,
+            ));
+        }
+        variables
+    }
+}
