@@ -135,7 +135,7 @@ pub fn indexed_properties<M: Describe>(model: &M) -> Vec<Property<M>> {
         let results = model.evaluate(state);
         [results.premises, !results.violated][index % 2] >> (index / 2) & 1 == 1
     }
-    let conditions: &[Condition<M>] = &conditions!(condition);
+    let conditions: &[Condition<M>] = conditions!(condition);
     let infos = (0..).step_by(2).zip(model.property_info());
     properties_of(infos.map(|(at, info)| (info, conditions[at], conditions[at + 1])))
 }

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use itertools::Itertools;
 use stateright::{Expectation, Model, Property};
 
-use crate::{Describe, Indexed};
+use crate::Describe;
+use crate::property::{Condition, conditions};
 
 /// A model whose states are numbers. It erases the types, so stateright's server is compiled only
 /// once.
@@ -120,9 +121,7 @@ impl ExplorerModel {
             state,
         }
     }
-}
 
-impl Indexed for ExplorerModel {
     fn condition(&self, index: usize, state: &Labeled) -> bool {
         self.0.condition(index, state.state)
     }
@@ -150,10 +149,11 @@ impl Model for ExplorerModel {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let property = |(index, (expectation, name))| Property {
+        let conditions: &[Condition<Self>] = conditions!(Self::condition);
+        let property = |(index, (expectation, name)): (usize, _)| Property {
             expectation,
             name,
-            condition: Self::condition_at(index),
+            condition: conditions[index],
         };
         self.0
             .properties()

@@ -8,7 +8,8 @@ use itertools::Itertools;
 use stateright::{Model, Property};
 
 use crate::describe::Evaluator;
-use crate::{Describe, Indexed, MAX_ACTION_KINDS, MAX_PROPERTIES};
+use crate::property::{Condition, conditions};
+use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
 /// Counters of a search. One thread writes them, and another reads them for progress.
 #[derive(Default)]
@@ -80,9 +81,7 @@ impl<M: Describe> Instrumented<M> {
         counters.first_violations.store(first_violations, Relaxed);
         true
     }
-}
 
-impl<M: Describe> Indexed for Instrumented<M> {
     fn condition(&self, index: usize, _: &M::State) -> bool {
         self.counters.first_violations.load(Relaxed) >> index & 1 == 0
     }
@@ -119,9 +118,10 @@ impl<M: Describe> Model for Instrumented<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
+        let conditions: &[Condition<Self>] = conditions!(Self::condition);
         let infos = self.model.property_info().into_iter().enumerate();
         let first_violations =
-            infos.map(|(index, info)| Property::always(info.name, Self::condition_at(index)));
+            infos.map(|(index, info)| Property::always(info.name, conditions[index]));
         [Property::always("", Self::visit)]
             .into_iter()
             .chain(first_violations)

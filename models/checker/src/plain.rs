@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use stateright::{Model, Property};
 
-use crate::{Describe, Indexed, MAX_ACTION_KINDS, Searchable};
+use crate::property::{Condition, conditions};
+use crate::{Describe, MAX_ACTION_KINDS, Searchable};
 
 pub(super) struct Plain<M: Model>(Arc<Inner<M>>);
 
@@ -24,17 +25,15 @@ impl<M: Model> Plain<M> {
             kinds: Mutex::default(),
         }))
     }
+
+    fn condition(&self, index: usize, state: &M::State) -> bool {
+        (self.0.properties[index].condition)(&self.0.model, state)
+    }
 }
 
 impl<M: Model> Clone for Plain<M> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
-    }
-}
-
-impl<M: Model> Indexed for Plain<M> {
-    fn condition(&self, index: usize, state: &M::State) -> bool {
-        (self.0.properties[index].condition)(&self.0.model, state)
     }
 }
 
@@ -59,10 +58,11 @@ impl<M: Model> Model for Plain<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
+        let conditions: &[Condition<Self>] = conditions!(Self::condition);
         let forward = |(index, property): (usize, &Property<M>)| Property {
             expectation: property.expectation.clone(),
             name: property.name,
-            condition: Self::condition_at(index),
+            condition: conditions[index],
         };
         self.0.properties.iter().enumerate().map(forward).collect()
     }

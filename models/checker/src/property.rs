@@ -6,8 +6,6 @@
 use serde::Serialize;
 use stateright::{Model, Property};
 
-use crate::MAX_PROPERTIES;
-
 /// The meaning of a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -93,28 +91,13 @@ macro_rules! conditions {
             32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63
         )
     };
-    ($function:expr; $($index:literal)*) => { [$(|model, state| $function(model, $index, state)),*] };
+    ($function:expr; $($index:literal)*) => {{
+        const INDEXES: [usize; 2 * $crate::MAX_PROPERTIES] = [$($index),*];
+        const _: () = assert!($(INDEXES[$index] == $index)&&*);
+        &[$(|model, state| $function(model, $index, state)),*]
+    }};
 }
 pub(crate) use conditions;
-
-/// A model whose conditions are selected by an index.
-pub trait Indexed: Model {
-    /// Evaluates one condition. The model chooses what `index` means.
-    fn condition(&self, index: usize, state: &Self::State) -> bool;
-
-    /// Returns a function that calls [`Indexed::condition`] with `index`.
-    ///
-    /// # Panics
-    /// Unless `index` is below twice [`MAX_PROPERTIES`]: each property has a condition and a premise.
-    fn condition_at(index: usize) -> Condition<Self> {
-        let functions: [Condition<Self>; 2 * MAX_PROPERTIES] = conditions!(Self::condition);
-        assert!(
-            index < functions.len(),
-            "a model can have up to {MAX_PROPERTIES} properties"
-        );
-        functions[index]
-    }
-}
 
 /// The properties in one state. Bit *i* stands for entry *i* of [`property_info`](crate::Describe::property_info).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

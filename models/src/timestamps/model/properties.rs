@@ -1,6 +1,4 @@
 //! The properties of stored timestamps.
-//!
-//! A *probe* is a property that does not affect the exit code.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::timestamps::{

@@ -1,6 +1,5 @@
 //! Tests of the checker on a toy model.
 
 pub(crate) mod grid;
-mod indexed;
 mod limits;
 mod stateright_facts;
