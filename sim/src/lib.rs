@@ -1,13 +1,33 @@
 //! A deterministic simulator of a Kafka cluster.
 //!
-//! [`Simulation`] is the entry point. It takes a [`cluster::ClusterSpec`] and a seed, reports
-//! events to a [`cluster::Observer`], and returns a [`cluster::RunSummary`]. The same specification
-//! and seed give the same run on every machine.
+//! [`Simulation`] is the entry point. It takes a [`spec::ClusterSpec`] and a seed, reports events to
+//! an [`event::Observer`], and returns a [`summary::RunSummary`]. The same specification and seed
+//! give the same run on every machine.
 //!
-//! - [`engine`] is a discrete-event engine that knows nothing about Kafka.
-//! - [`cluster`] connects the nodes with a simulated network, injects faults and measures.
-//! - [`history`] checks a run from its events: which records survive, and how long clients waited.
-//! - [`protocol`] and [`properties`] are re-exports of the crate that holds Kafka's rules.
+//! Brokers and the controller are state machines in [`protocol`], the crate that holds Kafka's
+//! rules. This crate gives them a clock, a network and faults. Start reading at `world/mod.rs`.
+//!
+//! Each module uses only those in the rows below it.
+//!
+//! | module | task |
+//! |---|---|
+//! | `simulation` | runs a cluster together with its history checker |
+//! | `confirm` | tests the suspected cause of a violation, by a run with the fix |
+//! | `world` | the event loop: builds the nodes, routes their events and applies faults |
+//! | `clients` | producers, mirrors and share groups |
+//! | `environment` | turns the effects of a node into scheduled events |
+//! | `timestamps` | writes and validates the timestamps of records |
+//! | `monitor` | turns the events of nodes into public events and statistics |
+//! | [`summary`] | the totals of a run, and its metrics |
+//! | [`history`] | checks a run from its events: which records survive, and how long clients waited |
+//! | `view` | read access to the true state of all brokers |
+//! | `hardware` | the network and the machines |
+//! | [`event`] | the public events and their observers |
+//! | [`spec`] | the description of a cluster, its load and its faults |
+//! | [`interval`] | evaluates conditions on ranges of values |
+//! | [`engine`] | a discrete-event engine that knows nothing about Kafka |
+//!
+//! Event times are in nanoseconds. Brokers' clocks read whole milliseconds, as Kafka's do.
 //!
 //! This crate reads and writes no files, and does not know which Kafka version has which rule.
 

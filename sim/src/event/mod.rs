@@ -1,4 +1,12 @@
 //! The events of a run, and their observers.
+//!
+//! An [`Observer`] gets each [`Event`] with its virtual time. The history checker needs three kinds:
+//!
+//! - A [`Change`] is a change of the cluster, such as an election or an ISR shrink.
+//! - A [`RecordEvent`] follows records from a producer, through the logs, to a consumer.
+//! - [`Evidence`] helps to judge a run, and to explain a violation.
+//!
+//! An observer asks for more detail, such as messages, with its [`Interest`].
 
 mod cause;
 mod change;
@@ -18,7 +26,7 @@ pub use change::{
 pub use evaluation::{Evaluation, Evaluations};
 pub(crate) use log::Log;
 pub use log::Span;
-pub use record::{Batch, Evidence, RecordEvent, Removal, Replica, Status, Stream};
+pub use record::{Batch, Evidence, RecordEvent, Removal, Replica, Status};
 pub(crate) use resource::Meter;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use scope::Scope;
@@ -34,6 +42,7 @@ pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
 use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
 use crate::protocol::{Offset, PartitionLeader, ProduceError, ReplicaSlot, TimeMs};
+pub use crate::spec::Stream;
 use crate::spec::{Node, REPLICAS_MAX};
 
 /// Receives the events of a run in order. The state at time 0 is not reported.
@@ -231,11 +240,6 @@ impl From<Evidence> for Event<'_> {
         Event::Evidence(event)
     }
 }
-
-/// An event that contradicts earlier ones violates a self-check.
-///
-/// # Panics
-/// If an event names a producer, partition or replica that is not in the checker's settings.
 
 /// Passes the events to two observers.
 pub struct Tee<'a, A> {

@@ -7,6 +7,7 @@ use crate::properties::Property;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
 use crate::protocol::{Offset, ProduceError};
+use crate::spec::Stream;
 
 /// A step in the life of records. It holds only data that the emitting node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -286,16 +287,6 @@ pub enum Evidence {
     DisturbanceBegan,
     /// It also suspends a fault whose operator waits for the cluster.
     DisturbanceEnded,
-}
-
-/// The records of one producer for one partition. They are numbered from 0, in the order in which
-/// they enter the producer's buffer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Stream {
-    /// The index of the producer in the specification.
-    pub producer: u32,
-    /// The destination of the records.
-    pub partition: PartitionIndex,
 }
 
 /// Consecutive records of a stream. All attempts to send a batch have the same value.

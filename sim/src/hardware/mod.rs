@@ -1,4 +1,7 @@
-//! The network, the machines of the brokers, and the entries of the event queue that they hold back.
+//! The resources that delay a message or its handler.
+//!
+//! [`network`] computes when a message arrives. [`machine`] is the host of one broker. Both can hold
+//! back entries of the event queue, so [`scheduled`] defines those here.
 
 pub(crate) mod machine;
 pub(crate) mod network;

@@ -114,7 +114,7 @@ impl Monitor {
     }
 
     /// The leader that clients can reach, or the reason why there is none.
-    pub(crate) fn reachable_leader(
+    fn reachable_leader(
         &self,
         view: &View<'_>,
         partition: PartitionIndex,

@@ -32,7 +32,7 @@ impl Monitor {
         }
         self.stats.exercised.join_attempts += 1;
         // The leader may begin or cease to wait for this follower.
-        let follower = self.ids[out.config.partitions[partition].hosts[slot].broker];
+        let follower = self.id_of(out.config, partition, slot).broker;
         let is_obstacle = (self.partitions[partition].obstacle)
             .is_some_and(|it| it.reason == Unavailability::WaitsForFollower(follower));
         let is_recent = lag_ms(*state.follower(slot), out.now)

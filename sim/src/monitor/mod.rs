@@ -85,15 +85,12 @@ impl Judge<'_> {
         if self.reported.record(property, evaluation)
             || matches!(evaluation, Evaluation::Violated(_))
         {
-            let partition = self.partition;
-            self.observer.emit(
-                self.now,
-                Evidence::Evaluated {
-                    partition,
-                    property,
-                    evaluation,
-                },
-            );
+            let evidence = Evidence::Evaluated {
+                partition: self.partition,
+                property,
+                evaluation,
+            };
+            self.observer.emit(self.now, evidence);
         }
     }
 
@@ -611,11 +608,7 @@ impl Monitor {
             .map(|time| time.as_nanos());
         for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
             if view.latest_leader(partition).1.log_end_offset > offset {
-                self.stats.consumers.gap_max_ns = self
-                    .stats
-                    .consumers
-                    .gap_max_ns
-                    .max((now - up_to_date).as_nanos());
+                self.count(&NodeEvent::ConsumerGap(now - up_to_date));
             }
         }
         let out = &mut Reporter {

@@ -3,9 +3,8 @@
 use super::{Monitor, Reporter};
 use crate::event::{self, Batch, Change, RecordEvent, Removal, Span, Stream, Truncation};
 use crate::properties::Property;
-use crate::protocol::log::History;
 use crate::protocol::node::{ProduceBatch, Replica};
-use crate::protocol::{Acks, LogOffsets, Offset, ProduceError};
+use crate::protocol::{Acks, History, LogOffsets, Offset, ProduceError};
 
 impl Monitor {
     #[inline(always)]
@@ -27,18 +26,13 @@ impl Monitor {
         record.progress.on_append(replica.slot(), out.now);
         self.retries.on_append(batch, term, end - 1);
         self.judge_retry(batch, false, out);
-        self.publish(
-            RecordEvent::Appended {
-                replica: id,
-                span: Span {
-                    term,
-                    start: end - records,
-                    end,
-                },
-                batch: records_of(batch),
-            },
-            out,
-        );
+        let start = end - records;
+        let appended = RecordEvent::Appended {
+            replica: id,
+            span: Span { term, start, end },
+            batch: records_of(batch),
+        };
+        self.publish(appended, out);
     }
 
     #[inline(always)]
@@ -73,12 +67,11 @@ impl Monitor {
     ) {
         let from = before.log_end_offset;
         let log = replica.log();
-        let partition = id.partition;
         let to = log.log_end_offset;
         self.stats.records_truncated += (from - to) as u64;
         self.stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
         let truncation = Truncation {
-            partition,
+            partition: id.partition,
             broker: id.broker,
             from,
             to,

@@ -16,19 +16,19 @@ mod validate;
 
 use serde::Serialize;
 
-pub use capacity::*;
+pub use capacity::{ClientHost, MachineSpec, RackLink};
 pub use fault::{
     BrokerFault, BrokerRef, Command, Device, Effect, FailoverCause, FaultSpec, FaultTrigger,
     Impairment, LinkSet, ManualElection, MessageKind, MirrorStop, PartitionAction, Reassignment,
     Restart, Schedule, Stop, Target, Trigger, Wait, WriteFault,
 };
-pub use lag::*;
+pub(crate) use lag::{Gaps, is_every_nth};
+pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};
 pub use phases::TimerPhases;
 pub use storage::{Retention, StorageSpec};
 pub use validate::SpecError;
 
 use crate::engine::{Distribution, SimDuration, SimTime};
-use crate::event::Stream;
 use crate::properties::Subject;
 use crate::protocol::client::{ProducerSettings, Stickiness};
 use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
@@ -300,6 +300,16 @@ impl ClusterSpec {
                 .expect("the specification was checked") as u16,
         )
     }
+}
+
+/// The records of one producer for one partition. They are numbered from 0, in the order in which
+/// they enter the producer's buffer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Stream {
+    /// The index of the producer in the specification.
+    pub producer: u32,
+    /// The destination of the records.
+    pub partition: PartitionIndex,
 }
 
 /// Returns the broker ids of a partition's initial replicas, followed by those that reassignments

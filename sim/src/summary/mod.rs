@@ -1,4 +1,7 @@
 //! The totals of a run.
+//!
+//! [`RunSummary`] holds the monitor's statistics and the history checker's findings. [`METRICS`] lists
+//! the named values that expectations and reports read from it.
 
 mod backlog;
 mod bottleneck;

@@ -1,5 +1,7 @@
 //! Timestamps in the produce path: producers write them, leaders validate them, and this module
 //! counts the results.
+//!
+//! A leader checks timestamps by its own clock, which can be skewed. The ISR check uses the true time.
 
 mod mirror;
 

@@ -3,7 +3,7 @@
 use super::fault::Fault;
 use super::{Cluster, view};
 use crate::clients::producer::{Producer, ProducerContext};
-use crate::clients::{LagActors, MirrorTask, ShareGroup};
+use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::environment::Environment;
 use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
@@ -137,7 +137,9 @@ impl Cluster {
                 )
             })
             .collect();
-        let lag = LagActors::new(spec, &network, &streams);
+        let mirrors = (0..spec.lag.mirrors.len())
+            .flat_map(|it| MirrorTask::all(it, spec, &network, &streams))
+            .collect();
         let brokers: Vec<_> = (0..)
             .zip(replicas)
             .map(|(id, replicas)| Broker::running(BrokerId(id), replicas, &epochs, offset))
@@ -162,7 +164,8 @@ impl Cluster {
         let mut cluster = Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),
-            lag,
+            mirrors,
+            share_groups: Vec::new(),
             config,
             arena,
             brokers,
@@ -186,7 +189,7 @@ impl Cluster {
                 groups.push(ShareGroup::new(index, spec, &streams, cx))
             });
         }
-        cluster.lag.keep_batch_sizes(&mut cluster.arena.records);
+        cluster.keep_batch_sizes();
         cluster.set_throttles();
         cluster.start(spec, &streams);
         Ok(cluster)
@@ -237,7 +240,7 @@ impl Cluster {
         }
         for (id, consumer_spec) in (0..).zip(&spec.consumers) {
             let partitions: Vec<_> = match spec.lag.task_of_consumer(id) {
-                Some(task) => self.lag.mirrors[task]
+                Some(task) => self.mirrors[task]
                     .first_needed()
                     .map(|it| it.0 as u32)
                     .collect(),
@@ -303,7 +306,9 @@ impl Cluster {
         (0..)
             .zip(&self.faults)
             .for_each(|(index, fault)| fault.schedule(index, scheduler));
-        self.lag.schedule(scheduler);
+        for (index, mirror) in self.mirrors.iter_mut().enumerate() {
+            mirror.schedule(index, scheduler);
+        }
         (0..spec.lag.tasks()).for_each(|task| self.mirror(task, observer, MirrorTask::seek));
     }
 

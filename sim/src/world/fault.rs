@@ -404,7 +404,7 @@ impl Cluster {
                 tasks.map(stop).max() == Some(true)
             }
             Effect::ShareWrites(group, fault, _) => {
-                self.lag.set_write_fault(group, fault, true);
+                self.share_groups[group].set_write_fault(fault, true);
                 true
             }
         }
@@ -582,7 +582,9 @@ impl Cluster {
                     self.mirror(task, observer, MirrorTask::end_fault);
                 }
             }
-            Effect::ShareWrites(group, fault, _) => self.lag.set_write_fault(group, fault, false),
+            Effect::ShareWrites(group, fault, _) => {
+                self.share_groups[group].set_write_fault(fault, false)
+            }
             Effect::Restarts(..) | Effect::Admin(_) | Effect::Partition(..) => {}
         }
     }

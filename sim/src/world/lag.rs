@@ -1,7 +1,7 @@
 //! Shows the consumers, mirrors and share groups to the monitor, which measures their lags.
 
 use super::{Cluster, view};
-use crate::clients::MirrorTask;
+use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimDuration;
 use crate::event::reader::ReaderPartition;
 use crate::event::{LagSample, Observer};
@@ -14,7 +14,7 @@ macro_rules! readers {
     ($cluster:expr) => {
         &Readers {
             consumers: &$cluster.consumers,
-            share: &|id| $cluster.lag.share_groups[id.reader].view(id.index),
+            share: &|id| $cluster.share_groups[id.reader].view(id.index),
         }
     };
 }
@@ -22,7 +22,7 @@ macro_rules! readers {
 impl Cluster {
     /// Names a consumer, mirror or share group that still has committed records to process, as in
     /// `consumer c`.
-    pub(crate) fn reader_behind(&self) -> Option<String> {
+    pub(super) fn reader_behind(&self) -> Option<String> {
         let monitor = &self.environment.monitor;
         monitor.reader_behind(&self.spec, view!(self), readers!(self), self.now())
     }
@@ -59,7 +59,7 @@ impl Cluster {
     /// Updates the summary of mirrors and share groups.
     pub(super) fn check_lags(&mut self, observer: &mut dyn Observer) {
         self.repeat(Scheduled::CheckLags, self.spec.lag.check_interval);
-        for task in 0..self.lag.mirrors.len() {
+        for task in 0..self.mirrors.len() {
             self.mirror(task, observer, MirrorTask::refresh);
         }
         self.share(observer, |groups, cx| {
@@ -75,8 +75,14 @@ impl Cluster {
         });
         let monitor = &mut self.environment.monitor;
         monitor.summarise_lags(&self.spec, view!(self));
-        self.lag.copy_counters(&mut monitor.stats.lag);
-        self.lag.keep_batch_sizes(&mut self.arena.records);
+        self.keep_batch_sizes();
+    }
+
+    /// Keeps the batch sizes that a mirror or share group may still read.
+    pub(super) fn keep_batch_sizes(&mut self) {
+        let mirrors = self.mirrors.iter().flat_map(MirrorTask::first_needed);
+        let groups = self.share_groups.iter().flat_map(ShareGroup::first_needed);
+        self.arena.records.keep_from(mirrors.chain(groups));
     }
 
     pub(super) fn sample_lags(&mut self, observer: &mut dyn Observer) {
@@ -96,13 +102,13 @@ impl Cluster {
         observer: &mut dyn Observer,
         report: impl Fn(&mut Monitor, &[LagSample<'_>], SimDuration, &mut dyn Observer),
     ) {
-        for task in 0..self.lag.mirrors.len() {
+        for task in 0..self.mirrors.len() {
             self.mirror(task, observer, MirrorTask::take_empty_polls);
         }
         let (now, view, mut samples) = (self.now(), view!(self), Vec::new());
         let monitor = &mut self.environment.monitor;
         for (reader, spec) in self.spec.lag.share_groups.iter().enumerate() {
-            let group = &self.lag.share_groups[reader];
+            let group = &self.share_groups[reader];
             samples.extend(
                 (0..self.spec.topics[spec.topic].partitions.len()).map(|index| {
                     let id = ReaderPartition { reader, index };
@@ -113,7 +119,7 @@ impl Cluster {
             samples.clear();
         }
         for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
-            let tasks = &self.lag.mirrors[self.spec.lag.tasks_of(reader)];
+            let tasks = &self.mirrors[self.spec.lag.tasks_of(reader)];
             for rule in 0..LagRule::ALL.len() {
                 samples.extend((0..spec.partitions.len()).map(|index| {
                     let (id, state) = (

@@ -29,7 +29,7 @@ pub use self::sample::RunOptions;
 use self::sample::SampleTimes;
 pub use self::stop::{Overload, RunEnd};
 use crate::clients::producer::Producer;
-use crate::clients::{LagActors, MirrorTask};
+use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimTime;
 use crate::environment::Environment;
 use crate::event::{Event, Observer};
@@ -47,14 +47,15 @@ pub(crate) struct Cluster {
     pub spec: ClusterSpec,
     /// The settings and the placement of replicas, which every node can read.
     config: Config,
-    /// Storage that the nodes share, such as the sizes of records.
+    /// The records and metadata that logs and messages refer to by index.
     arena: Arena,
     brokers: Vec<Broker>,
     controller: ControllerNode,
     producers: Vec<Producer>,
     consumers: Vec<Consumer>,
-    /// The mirrors and share groups.
-    lag: LagActors,
+    /// The tasks of all mirrors. Each drives one of the consumers and one of the producers.
+    mirrors: Vec<MirrorTask>,
+    share_groups: Vec<ShareGroup>,
     faults: Vec<Fault>,
     /// Operations of several steps, such as rolling restarts, by the index of their faults.
     operators: BTreeMap<u32, Operator>,
@@ -73,7 +74,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Runs under load, to the end of the duration. Returns how and when it stopped.
     ///
-    /// It calls `keep_going` regularly with the virtual time, and stops if that returns `false`.
+    /// A sample comes before the events of its time. The loop calls `keep_going` regularly with the
+    /// virtual time, and stops if that returns `false`.
     pub(crate) fn run(
         &mut self,
         options: &RunOptions,
@@ -85,13 +87,12 @@ impl Cluster {
         let mut samples = SampleTimes::new(options, observer.interest().samples_from);
         let (end, mut work) = (self.spec.end_of_load(), 0);
         loop {
-            // A sample comes before the events of its time.
             let (now, cost) = if let Some(limit) = samples.before_next()
                 && let Some(&event) = self.environment.scheduler.pop_before(limit.min(end))
             {
                 self.step(&event, observer);
                 (self.now(), 1)
-            } else if samples.next() <= end {
+            } else if samples.is_due_by(end) {
                 self.sample(&mut samples, observer)
             } else {
                 return (RunEnd::Finished, end);

@@ -249,7 +249,7 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut MirrorTask, &mut MirrorClients<'_>) -> T,
     ) -> T {
-        let mirror = &mut self.lag.mirrors[index];
+        let mirror = &mut self.mirrors[index];
         let clients = &mut MirrorClients {
             consumer: &mut self.consumers[(mirror.spec.consumer + mirror.number) as usize],
             producer: &mut self.producers[(mirror.spec.producer + mirror.number) as usize],
@@ -281,6 +281,6 @@ impl Cluster {
             environment: &mut self.environment,
             observer,
         };
-        handler(&mut self.lag.share_groups, cx);
+        handler(&mut self.share_groups, cx);
     }
 }

@@ -35,11 +35,16 @@ impl SampleTimes {
         }
     }
 
-    pub(super) fn next(&self) -> SimTime {
+    pub(super) fn is_due_by(&self, end: SimTime) -> bool {
+        self.next() <= end && self.next() != SimTime::MAX
+    }
+
+    fn next(&self) -> SimTime {
         self.partitions.min(self.resources)
     }
 
     /// Returns the last instant before the next sample; `None` if that is due at time 0.
+    #[inline]
     pub(super) fn before_next(&self) -> Option<SimTime> {
         self.next()
             .as_nanos()

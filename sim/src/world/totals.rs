@@ -17,14 +17,11 @@ impl Cluster {
 
     /// Ends the run. Returns its totals, without the history.
     pub(crate) fn finish(&mut self, now: SimTime, observer: &mut dyn Observer) -> RunSummary {
-        self.lag
-            .copy_counters(&mut self.environment.monitor.stats.lag);
-        self.environment
-            .monitor
-            .summarise_lags(&self.spec, view!(self));
+        let monitor = &mut self.environment.monitor;
+        monitor.summarise_lags(&self.spec, view!(self));
         self.read_backlog(now);
         // The consumers of mirrors come last. Their delays are reported as backlogs.
-        let applications = &self.consumers[..self.consumers.len() - self.lag.mirrors.len()];
+        let applications = &self.consumers[..self.consumers.len() - self.mirrors.len()];
         let mut summary = self
             .environment
             .monitor
@@ -34,6 +31,9 @@ impl Cluster {
             && self.operators.values().any(Operator::has_pending_brokers)
         {
             summary.catch_up.forecast = Forecast::Unknown;
+        }
+        for group in &self.share_groups {
+            group.add_counts(&mut summary.lag.groups);
         }
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();

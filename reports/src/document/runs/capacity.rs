@@ -151,7 +151,8 @@ fn bystanders(run: &RunDetails) -> Option<String> {
     let topic = |partition: PartitionIndex| &run.log.layout.partitions[partition].topic;
     let recovering = BTreeSet::from_iter(
         PartitionIndex::enumerate(&run.end_of_load().catch_up.was_out_of_sync)
-            .filter_map(|(it, was)| was.then(|| topic(it))),
+            .filter(|it| *it.1)
+            .map(|it| topic(it.0)),
     );
     let outages = run
         .summary

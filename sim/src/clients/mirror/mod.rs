@@ -105,7 +105,7 @@ pub(crate) struct MirrorTask {
 
 impl MirrorTask {
     /// Returns the tasks of the mirror with this index.
-    pub(super) fn all(
+    pub(crate) fn all(
         mirror: usize,
         cluster: &ClusterSpec,
         network: &Network,

@@ -15,9 +15,11 @@ use crate::environment::Environment;
 use crate::event::Observer;
 use crate::event::reader::{ReaderPartition, ShareView};
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
+use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Arena, Broker, Config};
-use crate::spec::{ClusterSpec, ShareGroupSpec};
+use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
+use crate::summary::ShareCounts;
 use crate::view::View;
 
 /// The parts of the cluster that a share group's handlers need.
@@ -47,7 +49,7 @@ pub(crate) struct ShareGroup {
     index: u16,
     spec: Arc<ShareGroupSpec>,
     members: Vec<Member>,
-    pub(super) partitions: Vec<Partition>,
+    partitions: Vec<Partition>,
     /// By broker: the requests without a response, in the order of their arrival.
     waiting: Vec<Vec<Waiting>>,
 }
@@ -116,6 +118,24 @@ impl ShareGroup {
                     self.retry(broker, partition, cx);
                 }
             }
+        }
+    }
+
+    /// Returns each partition's index, and the first offset that the group may still read there.
+    pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
+        self.partitions
+            .iter()
+            .map(|it| (it.index.index(), it.first_needed()))
+    }
+
+    pub(crate) fn add_counts(&self, total: &mut ShareCounts) {
+        self.partitions.iter().for_each(|it| total.add(&it.counts));
+    }
+
+    /// A fault of the group's writes to its share coordinator begins or ends.
+    pub(crate) fn set_write_fault(&mut self, fault: WriteFault, is_active: bool) {
+        for partition in &mut self.partitions {
+            partition.faults.set(fault, is_active);
         }
     }
 

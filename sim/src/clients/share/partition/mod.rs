@@ -76,7 +76,7 @@ struct Log {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Partition {
+pub(super) struct Partition {
     id: ReaderPartition,
     spec: Arc<ShareGroupSpec>,
     pub index: PartitionIndex,
