@@ -59,7 +59,7 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
         ) => handover,
         _ => None,
     });
-    let partitions = spec.topics.iter().flat_map(|it| &it.partitions);
+    let partitions = spec.partitions();
     let replicas: usize = partitions.map(|it| it.replicas.len()).sum();
     let is_large = summary.leader_changes > 0 && replicas > REPLICAS_MAX * spec.brokers.len();
     let clients = spec
@@ -77,7 +77,7 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
 
 /// Whether a preferred leader took over without some records, possibly by automatic rebalancing.
 fn has_rebalance_loss(spec: &ClusterSpec, summary: &RunSummary) -> bool {
-    let partitions = Vec::from_iter(spec.topics.iter().flat_map(|it| &it.partitions));
+    let partitions = Vec::from_iter(spec.partitions());
     summary.history.losses.iter().any(|loss| {
         matches!(loss.cause, Cause::AcksZero | Cause::AcksOne)
             && spec.replication.auto_leader_rebalance
@@ -93,7 +93,7 @@ fn may_affect(target: &Target, id: i32) -> bool {
 /// Whether a pause of an initial leader makes its followers look late, but does not end its session.
 fn wakes_as_leader(spec: &ClusterSpec, target: &Target, length: SimDuration) -> bool {
     let settings = &spec.replication;
-    let mut partitions = spec.topics.iter().flat_map(|it| &it.partitions);
+    let mut partitions = spec.partitions();
     (settings.replica_lag_time_max..settings.session_timeout(&spec.profile)).contains(&length)
         && partitions.any(|it| may_affect(target, it.replicas[0]))
 }

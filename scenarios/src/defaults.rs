@@ -11,17 +11,11 @@ use crate::file::{Mirror, Settings};
 /// Kafka's names, each with a phrase such as "`200`; `2000` from kafka-4.1 on".
 pub(crate) type Defaults = BTreeMap<String, String>;
 
-fn of_brokers() -> Defaults {
-    describe(
-        "",
-        &Profile::VERSIONS.map(|it| (it.base_name(), it.defaults)),
-    )
-}
-
 /// Returns the defaults with the name of their table in the schema.
 pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
     let share =
         Profile::VERSIONS.map(|it| (it.base_name(), it.share.map(|rules| rules.settings())));
+    let brokers = Profile::VERSIONS.map(|it| (it.base_name(), it.defaults));
     let producers = ClientProfile::VERSIONS.map(|it| (it.name, it.producer));
     let consumers = ClientProfile::VERSIONS.map(|it| (it.name, it.consumer));
     let of_mirrors = |prefix: &str, settings: fn(ClientProfile) -> Settings| {
@@ -34,7 +28,7 @@ pub(crate) fn by_table() -> [(&'static str, Defaults); 8] {
     [
         of_mirrors(Mirror::CONSUMER, |it| Settings::of(&it.consumer)),
         of_mirrors(Mirror::PRODUCER, |it| Settings::of(&it.producer)),
-        ("Settings", of_brokers()),
+        ("Settings", describe("", &brokers)),
         ("Settings", describe("", &share)),
         ("ShareGroup", describe("", &share)),
         (

@@ -16,14 +16,13 @@ pub(crate) fn read_bytes(
     noun: &str,
     suggest: impl Fn(&str) -> Option<String>,
 ) -> Result<Vec<u8>, LoadError> {
-    let error =
-        |message: &str, help| LoadError::in_file(&path.display().to_string(), message, help);
     let unreadable = |cause: io::Error| match cause.kind() {
         io::ErrorKind::NotFound => error(
+            path,
             "does not exist",
             suggest(&path.file_stem().unwrap_or_default().to_string_lossy()),
         ),
-        _ => error(&format!("cannot be read: {cause}"), None),
+        _ => error(path, &format!("cannot be read: {cause}"), None),
     };
     let mut bytes = Vec::new();
     std::fs::File::open(path)
@@ -33,6 +32,7 @@ pub(crate) fn read_bytes(
         let help =
             "put recorded times into a CSV file of their own (arrivals of kind \"recorded\")";
         return Err(error(
+            path,
             &format!("is larger than {FILE_BYTES_MAX} bytes"),
             noun.contains("scenario").then(|| help.to_owned()),
         ));
@@ -53,18 +53,18 @@ pub(crate) fn read_file(
             "a special file"
         };
         let message = format!("is {kind}, not {noun}");
-        return Err(LoadError::in_file(
-            &path.display().to_string(),
-            message,
-            None,
-        ));
+        return Err(error(path, &message, None));
     }
     String::from_utf8(read_bytes(path, noun, suggest)?).map_err(|invalid| {
-        let mut error = LoadError::in_file(&path.display().to_string(), "is not UTF-8 here", None);
+        let mut error = error(path, "is not UTF-8 here", None);
         error.0.position = Some(position(
             invalid.as_bytes(),
             invalid.utf8_error().valid_up_to(),
         ));
         error
     })
+}
+
+fn error(path: &Path, message: &str, help: Option<String>) -> LoadError {
+    LoadError::in_file(&path.display().to_string(), message, help)
 }

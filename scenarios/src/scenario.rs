@@ -21,7 +21,7 @@ use crate::build::{Blueprint, InputFile, InputFiles, Origin, supported};
 use crate::check_names::CheckNames;
 use crate::diagnostic::{LoadError, Problem};
 use crate::document::Document;
-use crate::expect::{Check, Expectation, ExpectationObserver, Run, Verdict};
+use crate::expect::{Check, Expectation, ExpectationObserver, Verdict};
 use crate::file::ScenarioFile;
 use crate::file_kind::FileKind;
 use crate::layer::{Layer, LayerKind};
@@ -611,13 +611,12 @@ impl Scenario {
         observer: &ExpectationObserver,
         summary: &RunSummary,
     ) -> Vec<Verdict> {
-        let run = Run { summary, observer };
         let applying = self
             .expectations()
             .iter()
             .filter(|expectation| expectation.applies_to(profile));
         applying
-            .map(|expectation| expectation.evaluate(run))
+            .map(|expectation| expectation.evaluate(summary, observer))
             .collect()
     }
 }

@@ -221,7 +221,7 @@ pub(crate) fn short_story(steps: &[Step]) -> impl Iterator<Item = String> {
 /// Describes the partition at the start of the run.
 fn opening(run: LoggedRun<'_>, partition: PartitionIndex) -> Option<String> {
     let name = run.log.layout.partitions.get(partition.index())?;
-    let mut partitions = run.spec.topics.iter().flat_map(|topic| &topic.partitions);
+    let mut partitions = run.spec.partitions();
     Some(match &partitions.nth(partition.index())?.replicas[..] {
         [only] => format!("Partition {name} has one replica, on broker {only}."),
         all => format!(

@@ -53,7 +53,7 @@ pub(crate) fn isolate_partition(search: &mut Search<'_>) {
     if names.len() == 1 {
         return;
     }
-    let partitions = Vec::from_iter(spec.topics.iter().flat_map(|topic| &topic.partitions));
+    let partitions = Vec::from_iter(spec.partitions());
     let summary = search.observe(&mut NoObserver).unwrap_or_default();
     let invariants = summary.invariants.iter().flat_map(|it| &it.violation);
     let violations = summary.history.violations.iter();

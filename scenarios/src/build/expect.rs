@@ -475,7 +475,7 @@ fn condition<Q: Quantity>(
     Ok(Condition { text, expression })
 }
 
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
@@ -495,15 +495,12 @@ fn choose<T: Copy>(
     at: &Location,
 ) -> Result<T, Problem> {
     let choices = Vec::from_iter(choices);
-    choices
-        .iter()
-        .copied()
-        .find(|&it| name_of(it) == name)
-        .ok_or_else(|| {
-            let names = choices.into_iter().map(name_of);
-            let problem = at
-                .problem(format!("\"{}\" is not known here", excerpt(name)))
-                .accepted(names.clone().join(", "));
-            problem.help(did_you_mean(name, names))
-        })
+    let names = choices.iter().copied().map(name_of);
+    if let Some(index) = names.clone().position(|it| it == name) {
+        return Ok(choices[index]);
+    }
+    let problem = at.problem(format!("\"{}\" is not known here", excerpt(name)));
+    Err(problem
+        .accepted(names.clone().join(", "))
+        .help(did_you_mean(name, names)))
 }

@@ -30,17 +30,15 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
         overrides: vec![],
         racks: vec![],
     };
+    let rack = tables.get("rack").filter(|it| **it != Link::default());
     let any_racks = RackLink {
         racks: None,
-        follower: link(tables.get("rack"), links.follower),
-        producer: link(tables.get("rack"), links.producer),
-        capacity: tables
-            .get("rack")
-            .and_then(|it| it.capacity)
-            .map(Into::into),
+        follower: link(rack, links.follower),
+        producer: link(rack, links.producer),
+        capacity: rack.and_then(|it| it.capacity).map(Into::into),
     };
     for ((name, table), at) in tables.iter().zip(&blueprint.root.entry("link").entries) {
-        if name == "rack" && *table != Link::default() && blueprint.brokers[0].rack.is_none() {
+        if name == "rack" && rack.is_some() && blueprint.brokers[0].rack.is_none() {
             let problem = at.problem("has no effect, because the brokers have no racks");
             return Err(problem.accepted("this table together with `racks` or `broker.rack`"));
         }
@@ -104,8 +102,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
             .extend(mirror::links(table, spec, links.producer));
     }
     // An override of any link adds an empty `[link.rack]`.
-    let is_set = tables.get("rack").is_some_and(|it| *it != Link::default());
-    if is_set {
+    if rack.is_some() {
         links.racks.push(any_racks);
     }
     Ok(links)

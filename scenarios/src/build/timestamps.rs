@@ -10,6 +10,7 @@ use isrlab_sim::summary::metric::{Component, Metric};
 use itertools::Itertools;
 
 use super::Blueprint;
+use super::expect::words;
 use super::storage::retention;
 use crate::diagnostic::Problem;
 use crate::document::Location;
@@ -48,7 +49,7 @@ fn are_measured(Blueprint { file, .. }: &Blueprint) -> bool {
         .expectations
         .iter()
         .flat_map(|it| it.holds.iter().chain(&it.given));
-    let names = conditions.flat_map(|it| it.split(|c: char| !c.is_alphanumeric() && c != '_'));
+    let names = conditions.flat_map(|it| words(it));
     names
         .filter_map(Metric::find)
         .any(|metric| metric.needs == Component::Timestamps)

@@ -44,7 +44,7 @@ pub(super) fn add_file<'a>(
     }
 }
 
-fn push<'a>(root: &mut DeTable<'a>, section: &'a str, table: Spanned<DeValue<'a>>) {
+pub(super) fn push<'a>(root: &mut DeTable<'a>, section: &'a str, table: Spanned<DeValue<'a>>) {
     let key = Spanned::new(table.span(), section.into());
     let empty = Spanned::new(table.span(), DeValue::Array(DeArray::new()));
     if let DeValue::Array(tables) = root.entry(key).or_insert(empty).get_mut() {

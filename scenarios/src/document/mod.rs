@@ -147,17 +147,10 @@ impl<T: DeserializeOwned> Document<T> {
 impl Location {
     /// Adds a note for each limit below 10 kB/s that has no unit. `value` is the value at this location.
     fn note_bare_rates(&self, value: &Value, notes: &mut Vec<String>) {
+        let visit = |(at, value): (&Self, _)| at.note_bare_rates(value, notes);
         match value {
-            Value::Table(table) => self
-                .entries
-                .iter()
-                .zip(table.values())
-                .for_each(|(at, value)| at.note_bare_rates(value, notes)),
-            Value::Array(array) => self
-                .elements
-                .iter()
-                .zip(array)
-                .for_each(|(at, value)| at.note_bare_rates(value, notes)),
+            Value::Table(table) => self.entries.iter().zip(table.values()).for_each(visit),
+            Value::Array(array) => self.elements.iter().zip(array).for_each(visit),
             Value::Integer(rate @ ..10_000)
                 if self
                     .schema

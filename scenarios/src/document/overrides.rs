@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use itertools::Itertools;
 use toml::Spanned;
-use toml::de::{DeArray, DeString, DeTable, DeValue};
+use toml::de::{DeString, DeTable, DeValue};
 
-use super::merge::shift;
+use super::merge::{push, shift};
 use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
@@ -43,12 +43,12 @@ pub(super) fn apply<'a>(
     let key_span = start..start + key.len();
     let offset = key_span.end + 1 + value.len() - value.trim_start().len();
     add_broker_table(root, key, &key_span);
-    let mut target = find_target(root, key, &key_span).map_err(|help| {
+    let target = find_target(root, key, &key_span).map_err(|help| {
         Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
             .accepted(ACCEPTED)
             .help(help)
     })?;
-    target = target.innermost()?;
+    let target = target.innermost()?;
     let value = parse_value(value.trim(), offset, target.schema.key(target.key));
     let mut notes = Vec::new();
     for other in replaced_keys(target.key) {
@@ -81,16 +81,13 @@ fn add_broker_table<'a>(root: &mut DeTable<'a>, key: &'a str, span: &Range<usize
     if has_table || !root.contains_key("brokers") || id.parse::<u32>().is_err() {
         return;
     }
-    let name = |text| Spanned::new(span.clone(), DeString::Borrowed(text));
-    let value = |value| Spanned::new(span.clone(), value);
     let id = parse_value(id, span.start + "broker.".len(), None);
-    let table = DeTable::from_iter([(name("id"), id)]);
-    let tables = root
-        .entry(name("broker"))
-        .or_insert(value(DeValue::Array(DeArray::new())));
-    if let DeValue::Array(tables) = tables.get_mut() {
-        tables.push(value(DeValue::Table(table)));
-    }
+    let table = DeTable::from_iter([(Spanned::new(span.clone(), "id".into()), id)]);
+    push(
+        root,
+        "broker",
+        Spanned::new(span.clone(), DeValue::Table(table)),
+    );
 }
 
 /// Whether a key takes a string that may look like another TOML value, such as the version `3.9`.

@@ -118,13 +118,6 @@ pub struct Verdict {
     pub margins: Vec<Margin>,
 }
 
-/// A finished run.
-#[derive(Clone, Copy)]
-pub(crate) struct Run<'a> {
-    pub summary: &'a RunSummary,
-    pub observer: &'a ExpectationObserver,
-}
-
 const EXPECTED: &str = ", expected ";
 
 fn failure(got: &str, wanted: &str) -> (Status, String) {
@@ -257,17 +250,15 @@ impl Expectation {
         }
     }
 
-    pub(crate) fn evaluate(&self, run: Run<'_>) -> Verdict {
-        let is_excused = self.is_conditional()
-            && self
-                .given
-                .as_ref()
-                .is_some_and(|it| it.is_false(run.summary));
-        let (status, evidence) = match (self.compare(run), self.unmet_premise(run.summary)) {
-            (_, Some(premise)) if is_excused => never_happened(premise),
-            ((Status::Held, _), Some(premise)) => never_happened(premise),
-            (result, _) => result,
-        };
+    pub(crate) fn evaluate(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Verdict {
+        let is_excused =
+            self.is_conditional() && self.given.as_ref().is_some_and(|it| it.is_false(summary));
+        let (status, evidence) =
+            match (self.compare(summary, observer), self.unmet_premise(summary)) {
+                (_, Some(premise)) if is_excused => never_happened(premise),
+                ((Status::Held, _), Some(premise)) => never_happened(premise),
+                (result, _) => result,
+            };
         Verdict {
             index: self.index,
             status,
@@ -276,13 +267,13 @@ impl Expectation {
                 None => evidence,
             },
             margins: match status {
-                Status::Held => self.margins(run),
+                Status::Held => self.margins(summary, observer),
                 _ => Vec::new(),
             },
         }
     }
 
-    fn margins(&self, Run { summary, observer }: Run<'_>) -> Vec<Margin> {
+    fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {
         match &self.check {
             Check::Metrics { condition, topic } => {
                 let of_topic = topic.map(|topic| summary.for_topic(topic));
@@ -314,8 +305,7 @@ impl Expectation {
         }
     }
 
-    fn compare(&self, run: Run<'_>) -> (Status, String) {
-        let Run { summary, observer } = run;
+    fn compare(&self, summary: &RunSummary, observer: &ExpectationObserver) -> (Status, String) {
         match &self.check {
             Check::Metrics { condition, topic } => {
                 let of_topic = topic.map(|topic| summary.for_topic(topic));

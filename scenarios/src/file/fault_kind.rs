@@ -10,11 +10,13 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use schemars::{JsonSchema, Schema, schema_for};
-use serde::de::value::{Error, U32Deserializer};
 use serde::{Deserialize, Serialize};
+use strum::VariantArray;
 
 /// The type of a fault.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema, VariantArray,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
     /// A broker freezes, as in a garbage collection pause.
@@ -168,24 +170,11 @@ pub enum FaultKind {
 
 /// Its `oneOf` has the keywords of each variant, in the order of their declaration.
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| schema_for!(FaultKind));
-static REQUIRED: LazyLock<Vec<Vec<&str>>> = LazyLock::new(|| keys_by_kind("x-requires"));
-static OPTIONAL: LazyLock<Vec<Vec<&str>>> = LazyLock::new(|| keys_by_kind("x-allows"));
-
-fn keys_by_kind(keyword: &str) -> Vec<Vec<&'static str>> {
-    let keys = |&kind: &FaultKind| {
-        Vec::deserialize(&SCHEMA.as_value()["oneOf"][kind as usize][keyword]).unwrap_or_default()
-    };
-    FaultKind::all().iter().map(keys).collect()
-}
 
 impl FaultKind {
     /// Returns every kind, in the order of their declaration.
     pub fn all() -> &'static [FaultKind] {
-        static ALL: LazyLock<Vec<FaultKind>> = LazyLock::new(|| {
-            let at_index = |index| FaultKind::deserialize(U32Deserializer::<Error>::new(index));
-            (0..).map_while(|index| at_index(index).ok()).collect()
-        });
-        &ALL
+        Self::VARIANTS
     }
 
     /// Returns its name in scenarios.
@@ -195,26 +184,32 @@ impl FaultKind {
 
     /// Whether a `[[fault]]` table of this kind must have `key`. The keys of all kinds, such as `at`, do not count.
     pub fn requires(self, key: &str) -> bool {
-        REQUIRED[self as usize].contains(&key)
+        self.lists("x-requires", key)
     }
 
     /// Like [`Self::requires`], but also true for its optional keys.
     pub fn accepts(self, key: &str) -> bool {
-        self.requires(key) || OPTIONAL[self as usize].contains(&key)
+        self.requires(key) || self.lists("x-allows", key)
     }
 
     /// Returns what happens, as a clause for stories. `{broker}` and `{partition}` stand for its targets.
     pub fn clause(self) -> Option<&'static str> {
-        self.text("x-clause")
+        self.keyword("x-clause").as_str()
     }
 
     /// Returns the label of a broker that keeps running under this fault, such as "slow disk".
     pub fn symptom(self) -> Option<&'static str> {
-        self.text("x-symptom")
+        self.keyword("x-symptom").as_str()
     }
 
-    fn text(self, keyword: &str) -> Option<&'static str> {
-        SCHEMA.as_value()["oneOf"][self as usize][keyword].as_str()
+    fn lists(self, keyword: &str, key: &str) -> bool {
+        self.keyword(keyword)
+            .as_array()
+            .is_some_and(|keys| keys.iter().any(|it| it == key))
+    }
+
+    fn keyword(self, name: &str) -> &'static serde_json::Value {
+        &SCHEMA.as_value()["oneOf"][self as usize][name]
     }
 
     /// Whether a broker loses records that it has written.

@@ -741,8 +741,8 @@ fn is_only_in_settings(name: &str) -> bool {
 /// some names, such as `request.timeout.ms`, so the other names decide.
 fn readers(names: &[&str]) -> Vec<&'static str> {
     let count = |owner: &str| names.iter().filter(|it| is_setting_of(owner, it)).count();
-    let of_clients = CLIENTS.map(count);
-    let most = of_clients[0].max(of_clients[1]);
+    let [producer, consumer] = CLIENTS;
+    let most = count(producer).max(count(consumer));
     if count(BROKER) + names.iter().filter(|it| is_only_in_settings(it)).count() >= most {
         return vec![BROKER];
     }
@@ -752,7 +752,6 @@ fn readers(names: &[&str]) -> Vec<&'static str> {
             .iter()
             .any(|name| is_setting_of(client, name) && !is_setting_of(other, name))
     };
-    let [producer, consumer] = CLIENTS;
     match (has_own(producer, consumer), has_own(consumer, producer)) {
         (true, false) => vec![producer],
         (false, true) => vec![consumer],

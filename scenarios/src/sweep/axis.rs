@@ -187,26 +187,21 @@ fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> 
 
 /// Splits a list at its commas, except those within brackets, braces and quotes.
 fn split(list: &str) -> Vec<&str> {
-    let mut items = Vec::new();
-    let mut start = 0;
     let mut depth = 0usize;
     let mut quote = None;
-    for (index, c) in list.char_indices() {
+    let is_separator = |c| {
         match (quote, c) {
             (Some(open), c) if c == open => quote = None,
             (Some(_), _) => {}
             (None, '"' | '\'') => quote = Some(c),
             (None, '{' | '[') => depth += 1,
             (None, '}' | ']') => depth = depth.saturating_sub(1),
-            (None, ',') if depth == 0 => {
-                items.push(&list[start..index]);
-                start = index + 1;
-            }
+            (None, ',') if depth == 0 => return true,
             _ => {}
         }
-    }
-    items.push(&list[start..]);
-    items
+        false
+    };
+    list.split(is_separator).collect()
 }
 
 #[cfg(test)]

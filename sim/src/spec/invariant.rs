@@ -67,13 +67,7 @@ fn assume(condition: &Expression<Observed>, goal: bool) -> Expression<Observed> 
                 Box::new(operands.each_ref().map(|it| assume(it, goal))),
             )
         }
-        _ if condition
-            .quantities()
-            .into_iter()
-            .all(Observed::is_scheduled) =>
-        {
-            condition.clone()
-        }
+        _ if condition.quantities().all(Observed::is_scheduled) => condition.clone(),
         _ => Expression::Constant(goal.into(), Unit::Condition),
     }
 }
@@ -108,6 +102,11 @@ impl Invariant {
         self.premise.iter().chain([&self.condition])
     }
 
+    /// Returns what the premise and the condition read.
+    pub fn quantities(&self) -> impl Iterator<Item = Observed> {
+        self.expressions().flat_map(Expression::quantities)
+    }
+
     /// Returns the value of [`Self::within`] in a cluster with this `replica.lag.time.max.ms`.
     pub(crate) fn time_limit(&self, lag_time_max: TimeMs) -> Option<SimDuration> {
         let millis = self
@@ -119,8 +118,7 @@ impl Invariant {
 
     /// Whether it reads `writable`.
     pub fn reads_outages(&self) -> bool {
-        self.expressions()
-            .flat_map(Expression::quantities)
+        self.quantities()
             .any(|it| it == Observed::State(StateQuantity::Writable))
     }
 
@@ -129,8 +127,7 @@ impl Invariant {
     /// `None` unless it has `within`, and reads both the scenario's schedule and the cluster.
     pub(crate) fn worst_case(&self) -> Option<Invariant> {
         let reads = |is_scheduled| {
-            self.expressions()
-                .flat_map(Expression::quantities)
+            self.quantities()
                 .any(|it| it.is_scheduled() == is_scheduled)
         };
         (self.within.is_some() && reads(true) && reads(false)).then(|| Invariant {
@@ -142,15 +139,12 @@ impl Invariant {
 
     /// Whether it reads an offset or a number of records.
     pub fn counts_records(&self) -> bool {
-        self.expressions()
-            .flat_map(Expression::quantities)
+        self.quantities()
             .any(|it| matches!(it.unit(), Unit::Offset | Unit::Records))
     }
 
     /// Whether it reads `fault("NAME")`, and so needs the faults of its scenario.
     pub fn names_a_fault(&self) -> bool {
-        self.expressions()
-            .flat_map(Expression::quantities)
-            .any(|it| matches!(it, Observed::Fault(_)))
+        self.quantities().any(|it| matches!(it, Observed::Fault(_)))
     }
 }

@@ -85,6 +85,11 @@ fn is_finite(timeout: &SimDuration) -> bool {
 }
 
 impl ClusterSpec {
+    /// Returns the partitions of all topics, in the order of their indices.
+    pub fn partitions(&self) -> impl Iterator<Item = &PartitionSpec> + Clone {
+        self.topics.iter().flat_map(|it| &it.partitions)
+    }
+
     /// Returns the topic and the number of each partition, in the order of their indices.
     pub(crate) fn all_partitions(&self) -> impl Iterator<Item = (&TopicSpec, usize)> {
         self.topics
@@ -176,8 +181,7 @@ impl ClusterSpec {
         if let ControllerRules::ZooKeeper(rules) = self.profile.controller {
             each += rules.election_time(settings.controller_partition_time, count);
         }
-        let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
-        let replicas: usize = partitions.map(|it| it.replicas.len()).sum();
+        let replicas: usize = self.partitions().map(|it| it.replicas.len()).sum();
         let handovers = self
             .brokers
             .iter()
@@ -189,8 +193,7 @@ impl ClusterSpec {
 
     /// Returns the `min.insync.replicas` of each partition at the start, capped by its number of replicas.
     pub fn effective_min_isrs(&self) -> impl Iterator<Item = usize> {
-        let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
-        partitions.map(|partition| {
+        self.partitions().map(|partition| {
             let setting = partition
                 .min_insync_replicas
                 .unwrap_or(self.replication.min_insync_replicas);

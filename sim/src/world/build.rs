@@ -273,12 +273,7 @@ impl Cluster {
                 .push(consumer.starting_at(consumer_spec.start));
         }
         let mut fetchers_started = vec![0; spec.brokers.len()];
-        for (partition, partition_spec) in spec
-            .topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .enumerate()
-        {
+        for (partition, partition_spec) in spec.partitions().enumerate() {
             for slot in 1..partition_spec.replicas.len() {
                 let hosts = &self.config.partitions[partition].hosts;
                 let Host {

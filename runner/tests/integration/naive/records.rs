@@ -69,11 +69,7 @@ fn replica(partition: PartitionIndex, broker: i32) -> Replica {
 
 impl NaiveChecker {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
-        let leaders = spec
-            .topics
-            .iter()
-            .flat_map(|it| &it.partitions)
-            .map(|it| it.replicas[0]);
+        let leaders = spec.partitions().map(|it| it.replicas[0]);
         NaiveChecker {
             acks: spec.producers.iter().map(|it| it.settings.acks).collect(),
             latest: leaders.clone().map(|broker| (broker, 0, None)).collect(),
