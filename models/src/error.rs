@@ -12,16 +12,14 @@ pub enum CheckError {
     #[error("{0}")]
     Invalid(String),
     /// A number is too small or too large for the model.
-    #[error("--{name} {value} is out of range; accepted are {min} to {max}")]
+    #[error("--{name} {value} is out of range; accepted are {} to {}", range.start(), range.end())]
     OutOfRange {
         /// The parameter, without dashes.
         name: &'static str,
         /// The refused number.
         value: u32,
-        /// Inclusive.
-        min: u32,
-        /// Inclusive.
-        max: u32,
+        /// The accepted numbers.
+        range: std::ops::RangeInclusive<u32>,
     },
     /// The input is valid, but needs something that the model leaves out.
     #[error("the model cannot represent {0}")]

@@ -15,12 +15,17 @@ macro_rules! action_kinds_from_variants {
     };
 }
 
-/// Implements `property_info` and `conclusion` of [`isrlab_checker::Describe`], given a function that iterates over
+/// Implements `property_info`, `evaluate` and `conclusion` of [`isrlab_checker::Describe`], given a function that iterates over
 /// a model's [`PropertyDef`](crate::property::PropertyDef)s.
 macro_rules! describe_properties {
     ($of:expr) => {
         fn property_info(&self) -> Vec<isrlab_checker::PropertyInfo> {
             $of(self).map(|property| property.info).collect()
+        }
+
+        fn evaluate(&self, state: &Self::State) -> isrlab_checker::PropertyResults {
+            let results = $of(self).map(|it| ((it.premise)(self, state), !(it.holds)(self, state)));
+            isrlab_checker::PropertyResults::of(results)
         }
 
         fn conclusion(

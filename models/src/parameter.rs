@@ -393,16 +393,9 @@ pub(crate) fn in_range(
     range: RangeInclusive<u32>,
 ) -> Result<(), CheckError> {
     let value = value.into();
-    let min = *range.start();
-    let max = *range.end();
     if range.contains(&value) {
         Ok(())
     } else {
-        Err(CheckError::OutOfRange {
-            name,
-            value,
-            min,
-            max,
-        })
+        Err(CheckError::OutOfRange { name, value, range })
     }
 }

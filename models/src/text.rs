@@ -42,3 +42,8 @@ pub(crate) fn list_counts(counts: &[(u32, &str)]) -> String {
     let counts = counts.iter().filter(|(count, _)| *count > 0);
     counts.map(|&(count, noun)| counted(count, noun)).join(", ")
 }
+
+/// Names a broker by its index. Texts count brokers from 1, as the simulator does.
+pub(crate) fn broker(index: impl Into<usize>) -> String {
+    format!("broker {}", index.into() + 1)
+}

@@ -6,9 +6,10 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use stateright::{Expectation, Model, Property};
+use itertools::Itertools;
+use stateright::{Model, Property};
 
-use crate::property::{Condition, PropertyInfo, PropertyResults, conditions, properties_of};
+use crate::property::{Condition, PropertyInfo, PropertyResults, conditions};
 use crate::trace::{PathStep, Variable};
 
 /// A [`Model`] whose states and actions stateright's search accepts.
@@ -32,11 +33,8 @@ impl<M> Searchable for M where
 {
 }
 
-/// Describes a model in reports. The defaults use [`Debug`] and the names of the properties.
+/// Describes a model in reports. The defaults use [`Debug`].
 pub trait Describe: Searchable + Clone {
-    /// Whether the model overrides [`Describe::evaluate`]. A search then calls that instead of each condition.
-    const EVALUATES_IN_ONE_PASS: bool = false;
-
     /// A search without a limit on states or time stops after this many states, if a guarantee is violated by then.
     /// It is for models that are often too large to complete.
     const MAX_STATES_IF_VIOLATED: u64 = u64::MAX;
@@ -49,23 +47,11 @@ pub trait Describe: Searchable + Clone {
         "all reachable states".to_owned()
     }
 
-    /// Returns the properties to report. A `sometimes` property is reported as not tested if it is never true.
-    fn property_info(&self) -> Vec<PropertyInfo> {
-        let info = |property: Property<Self>| {
-            let premise = if property.expectation == Expectation::Sometimes {
-                property.name
-            } else {
-                ""
-            };
-            PropertyInfo::guarantee(property.name, property.name, premise)
-        };
-        self.properties().into_iter().map(info).collect()
-    }
+    /// Returns the properties to report.
+    fn property_info(&self) -> Vec<PropertyInfo>;
 
-    /// Evaluates all properties. The default looks up their conditions on each call.
-    fn evaluate(&self, state: &Self::State) -> PropertyResults {
-        Evaluator::new(self).evaluate(self, state)
-    }
+    /// Evaluates all properties in one state. A search calls this instead of the conditions of [`Model::properties`].
+    fn evaluate(&self, state: &Self::State) -> PropertyResults;
 
     /// Whether the search so far has run the check of the property at that index. If not, it is "not tested".
     ///
@@ -92,9 +78,7 @@ pub trait Describe: Searchable + Clone {
     }
 
     /// Describes an action that is taken in the state `from`.
-    fn action_label(&self, _from: &Self::State, action: &Self::Action) -> String {
-        self.format_action(action)
-    }
+    fn action_label(&self, from: &Self::State, action: &Self::Action) -> String;
 
     /// Returns the columns of a sequence diagram.
     fn participants(&self) -> Vec<String> {
@@ -126,48 +110,24 @@ pub fn variant_names<A: strum::VariantNames>() -> Vec<String> {
     A::VARIANTS.iter().map(|&name| name.to_owned()).collect()
 }
 
-/// Returns the properties of a model that overrides [`Describe::property_info`] and [`Describe::evaluate`].
+/// Implements [`Model::properties`]: an `always` property for each described one, and a `sometimes` property for each
+/// distinct premise.
 ///
 /// # Panics
 /// If the model describes more than [`MAX_PROPERTIES`](crate::MAX_PROPERTIES) properties.
 pub fn indexed_properties<M: Describe>(model: &M) -> Vec<Property<M>> {
+    #[inline(never)]
     fn condition<M: Describe>(model: &M, index: usize, state: &M::State) -> bool {
         let results = model.evaluate(state);
         [results.premises, !results.violated][index % 2] >> (index / 2) & 1 == 1
     }
     let conditions: &[Condition<M>] = conditions!(condition);
     let infos = (0..).step_by(2).zip(model.property_info());
-    properties_of(infos.map(|(at, info)| (info, conditions[at], conditions[at + 1])))
-}
-
-/// The `[premise, holds]` conditions of each of [`Model::properties`], in the order of [`Describe::property_info`].
-pub(crate) struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
-
-impl<M: Describe> Evaluator<M> {
-    /// Looks up the conditions once.
-    ///
-    /// # Panics
-    /// If the description names a property that the model does not have.
-    pub(crate) fn new(model: &M) -> Self {
-        let always_true: Condition<M> = |_, _| true;
-        let pair = |info: PropertyInfo| match model.property(info.name) {
-            Property {
-                expectation: Expectation::Sometimes,
-                condition,
-                ..
-            } => [condition, always_true],
-            always if info.premise.is_empty() => [always_true, always.condition],
-            always => [model.property(info.premise).condition, always.condition],
-        };
-        Self(model.property_info().into_iter().map(pair).collect())
-    }
-
-    /// Evaluates all properties in one state.
-    pub(crate) fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
-        PropertyResults::of(
-            self.0
-                .iter()
-                .map(|[premise, holds]| (premise(model, state), !holds(model, state))),
-        )
-    }
+    let pairs = infos.flat_map(|(at, info)| {
+        [
+            Property::always(info.name, conditions[at + 1]),
+            Property::sometimes(info.premise, conditions[at]),
+        ]
+    });
+    pairs.unique_by(|it| it.name).collect()
 }

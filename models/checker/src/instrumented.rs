@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use itertools::Itertools;
 use stateright::{Model, Property};
 
-use crate::describe::Evaluator;
 use crate::property::{Condition, conditions};
 use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
@@ -41,7 +40,6 @@ fn increment(counter: &AtomicU64) -> u64 {
 /// of a breadth-first search on one thread is a shortest one.
 pub(super) struct Instrumented<M: Describe> {
     pub model: M,
-    pub evaluator: Evaluator<M>,
     pub max_states: u64,
     /// The indexes of the properties for which [`Describe::MAX_STATES_IF_VIOLATED`] applies.
     pub decisive: Vec<usize>,
@@ -62,11 +60,7 @@ impl<M: Describe> Instrumented<M> {
         }
         if !counters.stop.load(Relaxed) {
             increment(&counters.states);
-            let results = if M::EVALUATES_IN_ONE_PASS {
-                self.model.evaluate(state)
-            } else {
-                self.evaluator.evaluate(&self.model, state)
-            };
+            let results = self.model.evaluate(state);
             for index in
                 0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize
             {

@@ -11,8 +11,13 @@ const HEAP_RESERVATION: u64 = 128 << 20;
 pub fn free_memory() -> Option<u64> {
     let free = [
         read_number("/proc/meminfo", "MemAvailable:").map(|kibibytes| kibibytes << 10),
-        free_in_control_groups("0::/", "/sys/fs/cgroup", free_in_version_2),
-        free_in_control_groups(":memory:/", "/sys/fs/cgroup/memory", free_in_version_1),
+        free_in_control_groups("0::/", "/sys/fs/cgroup", "memory.max", "anon "),
+        free_in_control_groups(
+            ":memory:/",
+            "/sys/fs/cgroup/memory",
+            "memory.limit_in_bytes",
+            "total_rss ",
+        ),
         free_under_ulimit("Max address space", "VmSize:"),
         free_under_ulimit("Max data size", "VmData:"),
     ];
@@ -52,14 +57,15 @@ fn free_under_ulimit(limit: &str, size: &str) -> Option<u64> {
     Some(limit.saturating_sub(process_size(size)? + HEAP_RESERVATION))
 }
 
-/// Returns the minimum of `free` over the control group of this process and its parents.
+/// Returns the least free memory in the control group of this process and its parents. `limit` names a file of
+/// a group, and `used` a line of its `memory.stat`.
 ///
 /// The page cache counts as free, because the kernel can drop it.
-fn free_in_control_groups(
-    hierarchy: &str,
-    mount: &str,
-    free: fn(&Path) -> Option<u64>,
-) -> Option<u64> {
+fn free_in_control_groups(hierarchy: &str, mount: &str, limit: &str, used: &str) -> Option<u64> {
+    let free = |group: &Path| {
+        let limit = read_number(group.join(limit), "")?;
+        Some(limit.saturating_sub(read_number(group.join("memory.stat"), used)?))
+    };
     let groups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
     let (_, group) = groups.lines().find_map(|line| line.split_once(hierarchy))?;
     Path::new(mount)
@@ -67,16 +73,6 @@ fn free_in_control_groups(
         .ancestors()
         .filter_map(free)
         .min()
-}
-
-fn free_in_version_1(group: &Path) -> Option<u64> {
-    let limit = read_number(group.join("memory.limit_in_bytes"), "")?;
-    Some(limit.saturating_sub(read_number(group.join("memory.stat"), "total_rss ")?))
-}
-
-fn free_in_version_2(group: &Path) -> Option<u64> {
-    let limit = read_number(group.join("memory.max"), "")?;
-    Some(limit.saturating_sub(read_number(group.join("memory.stat"), "anon ")?))
 }
 
 /// Returns the number after `prefix` in the first line that starts with it.

@@ -3,10 +3,10 @@
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, Mutex};
 
-use stateright::{Model, Property};
+use stateright::{Expectation, Model, Property};
 
 use crate::property::{Condition, conditions};
-use crate::{Describe, MAX_ACTION_KINDS, Searchable};
+use crate::{Describe, MAX_ACTION_KINDS, PropertyInfo, PropertyResults, Searchable};
 
 pub(super) struct Plain<M: Model>(Arc<Inner<M>>);
 
@@ -71,6 +71,24 @@ impl<M: Model> Model for Plain<M> {
 impl<M: Searchable> Describe for Plain<M> {
     fn title(&self) -> String {
         std::any::type_name::<M>().to_owned()
+    }
+
+    /// A `sometimes` property is its own premise, so it is "not tested" if it is never true.
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        Vec::from_iter(self.0.properties.iter().map(|it| match it.expectation {
+            Expectation::Sometimes => PropertyInfo::guarantee(it.name, it.name, it.name),
+            _ => PropertyInfo::guarantee(it.name, it.name, ""),
+        }))
+    }
+
+    fn evaluate(&self, state: &M::State) -> PropertyResults {
+        PropertyResults::of(self.0.properties.iter().map(|it| {
+            let is_true = (it.condition)(&self.0.model, state);
+            match it.expectation {
+                Expectation::Sometimes => (is_true, false),
+                _ => (true, !is_true),
+            }
+        }))
     }
 
     fn action_kinds(&self) -> Vec<String> {

@@ -4,7 +4,7 @@
 //! in no state, the property holds only vacuously and is reported as not tested.
 
 use serde::Serialize;
-use stateright::{Model, Property};
+use stateright::Model;
 
 /// The meaning of a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -50,10 +50,8 @@ impl PropertyInfo {
     /// Describes a property whose violation is only reported.
     pub const fn probe(name: &'static str, statement: &'static str, premise: &'static str) -> Self {
         Self {
-            name,
-            statement,
-            premise,
             kind: PropertyKind::Probe,
+            ..Self::guarantee(name, statement, premise)
         }
     }
 
@@ -65,23 +63,6 @@ impl PropertyInfo {
 
 /// A predicate on states, as stateright takes it.
 pub(crate) type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
-
-/// Returns an `always` property for each `(info, premise, holds)`, and a `sometimes` property for each distinct premise.
-pub fn properties_of<M: Model>(
-    rows: impl IntoIterator<Item = (PropertyInfo, Condition<M>, Condition<M>)>,
-) -> Vec<Property<M>> {
-    let mut properties: Vec<Property<M>> = Vec::new();
-    for (info, premise, holds) in rows {
-        properties.push(Property::always(info.name, holds));
-        if properties
-            .iter()
-            .all(|property| property.name != info.premise)
-        {
-            properties.push(Property::sometimes(info.premise, premise));
-        }
-    }
-    properties
-}
 
 /// Turns `fn(model, index, state)` into one [`Condition`] for each index. stateright only takes function pointers.
 macro_rules! conditions {

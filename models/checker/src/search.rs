@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, Model};
 
-use crate::describe::Evaluator;
 use crate::instrumented::{Counters, Instrumented};
 use crate::limits::{Limits, StopReason};
 use crate::report::Report;
@@ -23,7 +22,7 @@ pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
 /// Visits every reachable state of a model, unless one of the `limits` stops it.
 ///
 /// # Panics
-/// If the model panics, or its description names a property that it lacks.
+/// If the model panics.
 pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) -> Report {
     let started = Instant::now();
     let mut stopped = limits.reached(started);
@@ -35,7 +34,6 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
     let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
     let instrumented = Instrumented {
         model: model.clone(),
-        evaluator: Evaluator::new(model),
         max_states: limits.max_states.unwrap_or(u64::MAX),
         decisive: (0..properties.len())
             .filter(|&it| !has_limit && properties[it].kind == PropertyKind::Guarantee)

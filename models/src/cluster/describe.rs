@@ -21,7 +21,6 @@ use crate::text::capitalize;
 const RECOVERY_STEPS_MAX: usize = 12;
 
 impl Describe for Cluster {
-    const EVALUATES_IN_ONE_PASS: bool = true;
     const MAX_STATES_IF_VIOLATED: u64 = 400_000;
 
     fn title(&self) -> String {
@@ -42,7 +41,16 @@ impl Describe for Cluster {
     }
 
     fn evaluate(&self, state: &State) -> PropertyResults {
-        self.results(state)
+        PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
+            let premise = (guarantee.premise)(&self.bounds, state);
+            let is_violated = match guarantee.violation {
+                Violation::Stuck => {
+                    premise && self.failed_recovery(state, &mut |_, _| ()).is_some()
+                }
+                _ => state.violated >> bit & 1 == 1,
+            };
+            (premise, is_violated)
+        }))
     }
 
     fn was_checked(&self, property: usize) -> bool {

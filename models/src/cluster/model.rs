@@ -1,11 +1,10 @@
-//! The stateright model: which steps a state allows, and which properties it violates.
+//! The stateright model: which steps a state allows, and whether it recovers.
 
 use std::cell::RefCell;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use ahash::HashMap;
-use isrlab_checker::PropertyResults;
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
@@ -21,7 +20,7 @@ use super::nodes::{Handlers, REPLICA, message};
 use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{Channel, Lane, Step, brokers_of};
-use super::world::{Envelope, Guarantee, Moment, Run, State, Violation};
+use super::world::{Envelope, Guarantee, Moment, Run, State};
 use crate::error::CheckError;
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
@@ -314,19 +313,6 @@ impl Cluster {
             &state.in_flight,
             state.halted,
         ))
-    }
-
-    pub(crate) fn results(&self, state: &State) -> PropertyResults {
-        PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
-            let premise = (guarantee.premise)(&self.bounds, state);
-            let is_violated = match guarantee.violation {
-                Violation::Stuck => {
-                    premise && self.failed_recovery(state, &mut |_, _| ()).is_some()
-                }
-                _ => state.violated >> bit & 1 == 1,
-            };
-            (premise, is_violated)
-        }))
     }
 }
 

@@ -1,11 +1,10 @@
-//! Labels, variables and conclusions of counterexamples.
+//! Labels and variables of counterexamples.
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
 use itertools::Itertools;
 use stateright::Model;
 
-use super::constants::MirrorConstants;
 use super::model::{MirrorAction, MirrorLag, properties};
 use super::state::{MirrorState, Response};
 use crate::bit_set::members;
@@ -35,27 +34,20 @@ impl Describe for MirrorLag {
     }
 
     fn bound(&self) -> String {
-        let MirrorConstants {
-            records,
-            timed,
-            gaps,
-            restarts,
-            recreations,
-            any_order,
-        } = self.constants;
+        let constants = self.constants;
         let counts = [
-            (records, "record"),
-            (gaps, "offset gap"),
-            (restarts, "task restart"),
-            (recreations, "source recreation"),
+            (constants.records, "record"),
+            (constants.gaps, "offset gap"),
+            (constants.restarts, "task restart"),
+            (constants.recreations, "source recreation"),
         ];
         list_counts(&counts)
-            + if any_order {
+            + if constants.any_order {
                 ", callbacks in any order"
             } else {
                 ""
             }
-            + if timed { ", timed" } else { "" }
+            + if constants.timed { ", timed" } else { "" }
     }
 
     fn participants(&self) -> Vec<String> {

@@ -7,27 +7,27 @@ use strum::{EnumDiscriminants, VariantNames};
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
     /// The controller removes a failed replica from the ISR, and from leadership.
-    ControllerShrinkIsr { replica: u8 },
+    ControllerShrinkIsr { replica: usize },
     /// The controller makes another member of the ISR leader.
-    ElectLeader { leader: u8 },
+    ElectLeader { leader: usize },
     /// A replica receives the LeaderAndIsr request that makes it leader.
-    BecomeLeader { replica: u8, epoch: u8 },
+    BecomeLeader { replica: usize, epoch: usize },
     /// A replica receives a LeaderAndIsr request that names another leader.
-    BecomeFollower { replica: u8, epoch: u8 },
+    BecomeFollower { replica: usize, epoch: usize },
     /// A replica that considers itself leader appends a record.
-    Write { leader: u8 },
+    Write { leader: usize },
     /// A follower copies the next record.
-    Fetch { follower: u8, leader: u8 },
+    Fetch { follower: usize, leader: usize },
     /// A follower truncates because its fetch showed that the logs diverge.
-    Truncate { follower: u8, leader: u8 },
+    Truncate { follower: usize, leader: usize },
     /// A replica that considers itself leader raises its high watermark by one.
-    RaiseHighWatermark { leader: u8 },
+    RaiseHighWatermark { leader: usize },
     /// The current leader removes a follower from the ISR.
-    LeaderShrinkIsr { leader: u8, replica: u8 },
+    LeaderShrinkIsr { leader: usize, replica: usize },
     /// The current leader adds a follower to the ISR.
-    LeaderExpandIsr { leader: u8, replica: u8 },
+    LeaderExpandIsr { leader: usize, replica: usize },
     /// A replica writes its high watermark to its disk.
-    Checkpoint { replica: u8 },
+    Checkpoint { replica: usize },
     /// A replica is killed and starts again with its log and its checkpoint.
-    Crash { replica: u8 },
+    Crash { replica: usize },
 }

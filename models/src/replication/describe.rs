@@ -35,9 +35,9 @@ fn request_text(view: &View<'_>, epoch: usize) -> String {
 }
 
 /// Names a presumed leader, and says so if it is not the true leader.
-fn leader_name(view: &View<'_>, leader: u8) -> String {
-    let epoch = epoch_of(view, leader.into());
-    if view.is_true_leader(leader.into()) {
+fn leader_name(view: &View<'_>, leader: usize) -> String {
+    let epoch = epoch_of(view, leader);
+    if view.is_true_leader(leader) {
         format!("leader {} (epoch {epoch})", leader + 1)
     } else {
         format!(
@@ -48,8 +48,6 @@ fn leader_name(view: &View<'_>, leader: u8) -> String {
 }
 
 impl Describe for Replication {
-    const EVALUATES_IN_ONE_PASS: bool = true;
-
     fn property_info(&self) -> Vec<PropertyInfo> {
         let count = PROPERTIES.len() - usize::from(!self.has_history());
         PROPERTIES[..count].iter().map(|it| it.info).collect()
@@ -107,7 +105,7 @@ impl Describe for Replication {
     fn message(&self, (action, _): &Self::Action) -> Option<(usize, usize)> {
         const PRODUCER: usize = 0;
         const CONTROLLER: usize = 1;
-        let column = |replica: u8| 2 + usize::from(replica);
+        let column = |replica: usize| 2 + replica;
         Some(match *action {
             Action::ControllerShrinkIsr { .. } | Action::ElectLeader { .. } => {
                 (CONTROLLER, CONTROLLER)
@@ -141,7 +139,7 @@ impl Describe for Replication {
         let (before, after) = (self.view(from), self.view(outcome));
         let latest = || request_text(&after, after.requests().len() - 1);
         let new_isr = isr_value(after.quorum_isr);
-        let truncation = |replica: u8| {
+        let truncation = |replica: usize| {
             let from = before.replica(replica).end_offset;
             let to = after.replica(replica).end_offset;
             if from == to {
@@ -169,13 +167,13 @@ impl Describe for Replication {
                 format!(
                     "{} receives {} and becomes leader",
                     replica_name(replica),
-                    request_text(&before, epoch.into())
+                    request_text(&before, epoch)
                 )
             }
             Action::BecomeFollower { replica, epoch } => format!(
                 "{} receives {} and becomes follower{}",
                 replica_name(replica),
-                request_text(&before, epoch.into()),
+                request_text(&before, epoch),
                 truncation(replica)
             ),
             Action::Write { leader } => format!(
@@ -186,7 +184,7 @@ impl Describe for Replication {
             ),
             Action::Fetch { follower, leader } => {
                 let offset = before.replica(follower).end_offset;
-                let record = record_text(&before, before.record_at(leader.into(), offset));
+                let record = record_text(&before, before.record_at(leader, offset));
                 format!(
                     "{} fetches {record} at offset {offset} from {}",
                     replica_name(follower),

@@ -94,30 +94,20 @@ impl Replication {
         }
         let isr = view.quorum_isr;
         for replica in 0..view.count {
-            let bit = 1 << replica;
-            let leads = view.quorum_leader as usize == replica + 1;
-            let next = if leads {
+            let rest = isr & !(1 << replica);
+            let next = if view.quorum_leader as usize == replica + 1 {
                 // The last member stays in the ISR, so that it can be elected again.
-                Some((0, if isr == bit { isr } else { isr & !bit }))
-            } else if isr & bit != 0 {
-                Some((view.quorum_leader, isr & !bit))
+                self.decide(word, view, 0, if rest == 0 { isr } else { rest })
+            } else if rest != isr {
+                self.decide(word, view, view.quorum_leader, rest)
             } else {
-                None
+                continue;
             };
-            if let Some((leader, isr)) = next {
-                let action = Action::ControllerShrinkIsr {
-                    replica: replica as u8,
-                };
-                visit(action, self.decide(word, view, leader, isr));
-            }
+            visit(Action::ControllerShrinkIsr { replica }, next);
         }
-        for leader in 0..view.count {
-            if isr >> leader & 1 == 1 && view.quorum_leader as usize != leader + 1 {
-                let action = Action::ElectLeader {
-                    leader: leader as u8,
-                };
-                visit(action, self.decide(word, view, leader as u32 + 1, isr));
-            }
+        for leader in indexes(isr).filter(|it| it + 1 != view.quorum_leader as usize) {
+            let next = self.decide(word, view, leader as u32 + 1, isr);
+            visit(Action::ElectLeader { leader }, next);
         }
     }
 
@@ -136,8 +126,7 @@ impl Replication {
                 };
                 let next = fields.epoch.set(word, epoch as u32 + 1);
                 let next = fields.isr.set(next, request.isr.into());
-                let (epoch, replica) = (epoch as u8, replica as u8);
-                if leader == usize::from(replica) {
+                if leader == replica {
                     visit(Action::BecomeLeader { replica, epoch }, next);
                 } else if let Some(next) =
                     self.truncate_on_request(next, view, replica, leader, epoch)
@@ -154,22 +143,22 @@ impl Replication {
         &self,
         word: u128,
         view: &View<'_>,
-        replica: u8,
+        replica: usize,
         leader: usize,
-        epoch: u8,
+        epoch: usize,
     ) -> Option<u128> {
         match self.rules.truncate_when {
             TruncateWhen::Fetching => return Some(word),
             TruncateWhen::BecomingFollower => {}
             TruncateWhen::BecomingFollowerOfSameEpoch => {
                 let leads = view.presumes_leadership(leader)
-                    && view.replica(leader).epoch == u32::from(epoch) + 1;
+                    && view.replica(leader).epoch == epoch as u32 + 1;
                 if !leads {
                     return None;
                 }
             }
         }
-        self.truncate(word, view, usize::from(replica), leader)
+        self.truncate(word, view, replica, leader)
     }
 
     /// Truncates a follower's log by the profile's rule. `None` if the rule gives an offset beyond the end of the log,
@@ -279,9 +268,7 @@ impl Replication {
         let word = layout.replicas[leader].log.set(word, log);
         let word = layout.record_epochs[id as usize].set(word, leader_view.epoch - 1);
         visit(
-            Action::Write {
-                leader: leader as u8,
-            },
+            Action::Write { leader },
             layout.next_record.set(word, id + 1),
         );
     }
@@ -298,11 +285,7 @@ impl Replication {
     ) {
         let layout = &self.layout;
         let (leader_view, follower_view) = (view.replica(leader), view.replica(follower));
-        let (from, to) = (leader as u8, follower as u8);
-        let truncate = Action::Truncate {
-            follower: to,
-            leader: from,
-        };
+        let truncate = Action::Truncate { follower, leader };
         let offset = follower_view.end_offset;
         if leader_view.end_offset > offset
             && view.is_caught_up(self.rules.fetch, leader, follower, offset)
@@ -314,13 +297,7 @@ impl Replication {
             let next = fields
                 .high_watermark
                 .set(next, leader_view.high_watermark.min(offset + 1));
-            visit(
-                Action::Fetch {
-                    follower: to,
-                    leader: from,
-                },
-                next,
-            );
+            visit(Action::Fetch { follower, leader }, next);
         }
         if self.truncates_to_leader_end() && leader_view.end_offset < offset {
             let next = self.truncate_to(word, view, follower, leader_view.end_offset);
@@ -360,12 +337,7 @@ impl Replication {
             let next = self.layout.replicas[leader]
                 .high_watermark
                 .set(word, raised);
-            visit(
-                Action::RaiseHighWatermark {
-                    leader: leader as u8,
-                },
-                next,
-            );
+            visit(Action::RaiseHighWatermark { leader }, next);
         }
     }
 
@@ -387,28 +359,20 @@ impl Replication {
         };
         let may_expand =
             !self.rules.expand_waits_for_own_epoch || view.high_watermark_reached_own_epoch(leader);
-        let leader_index = leader as u8;
         let fencing = self.rules.isr;
         for replica in (0..view.count).filter(|&replica| replica != leader) {
             let bit = 1 << replica;
             let caught_up = |offset| view.is_caught_up(fencing, leader, replica, offset);
-            let replica = replica as u8;
             if leader_view.isr & bit != 0 {
                 if !caught_up(leader_view.end_offset) {
                     visit(
-                        Action::LeaderShrinkIsr {
-                            leader: leader_index,
-                            replica,
-                        },
+                        Action::LeaderShrinkIsr { leader, replica },
                         set(leader_view.isr & !bit),
                     );
                 }
             } else if may_expand && caught_up(leader_view.high_watermark) {
                 visit(
-                    Action::LeaderExpandIsr {
-                        leader: leader_index,
-                        replica,
-                    },
+                    Action::LeaderExpandIsr { leader, replica },
                     set(leader_view.isr | bit),
                 );
             }

@@ -4,8 +4,8 @@ use super::view::View;
 use crate::bit_set::indexes;
 use crate::text::capitalize;
 
-pub(super) fn replica_name(replica: impl Into<usize>) -> String {
-    format!("replica {}", replica.into() + 1)
+pub(super) fn replica_name(replica: usize) -> String {
+    format!("replica {}", replica + 1)
 }
 
 /// Returns a replica's leader epoch, or -1 if it has none.

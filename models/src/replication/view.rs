@@ -110,8 +110,8 @@ impl<'a> View<'a> {
     }
 
     #[inline]
-    pub(crate) fn replica(&self, index: impl Into<usize>) -> &ReplicaView {
-        &self.replicas[index.into()]
+    pub(crate) fn replica(&self, index: usize) -> &ReplicaView {
+        &self.replicas[index]
     }
 
     /// Returns the id plus 1 of the record at `offset` in a replica's log, or 0 beyond its end.

@@ -1,4 +1,4 @@
-//! Labels, variables and conclusions of counterexamples.
+//! Labels and variables of counterexamples. Each fail-over moves to the next broker, so an epoch names its leader.
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
@@ -9,12 +9,7 @@ use super::constants::{ShareConstants, ShareProfile};
 use super::model::{ShareAction, ShareLag, properties};
 use super::state::{InFlightWrite, ShareLagState};
 use crate::macros::{action_kinds_from_variants, describe_properties};
-use crate::text::or_unknown;
-
-/// Returns the leader of an epoch. Each fail-over moves to the next broker.
-fn broker(leader_epoch: u8) -> String {
-    format!("broker {}", leader_epoch + 1)
-}
+use crate::text::{broker, or_unknown};
 
 fn write_text(write: &InFlightWrite) -> String {
     let state = write.state.name().to_lowercase();

@@ -87,20 +87,19 @@ impl ShareLagState {
     /// Applies `update` to the leader's share partition, and sends the write that it returns. `None` if too many writes
     /// are in flight.
     pub(super) fn update_partition(
-        &self,
+        &mut self,
         profile: ShareProfile,
         kind: WriteKind,
         update: impl FnOnce(&mut SharePartition) -> Option<StateWrite>,
-    ) -> Option<ShareLagState> {
-        let mut next = *self;
+    ) -> Option<()> {
         let mut partition = self.partition(profile);
         let write = update(&mut partition);
-        next.set_partition(&partition);
+        self.set_partition(&partition);
         if let Some(write) = write {
-            *next.writes.iter_mut().find(|slot| slot.is_none())? =
+            *self.writes.iter_mut().find(|slot| slot.is_none())? =
                 Some(from_protocol(&write, kind));
         }
-        Some(next)
+        Some(())
     }
 
     /// Returns the share coordinator's state as the protocol's type.
@@ -167,35 +166,28 @@ impl ShareLagState {
     }
 
     /// Ends the oldest write in flight. `None` if there is none.
-    pub(super) fn end_write(
-        &self,
-        profile: ShareProfile,
-        outcome: WriteOutcome,
-    ) -> Option<ShareLagState> {
+    pub(super) fn end_write(&mut self, profile: ShareProfile, outcome: WriteOutcome) -> Option<()> {
         let write = self.writes[0]?;
-        let mut next = Self {
-            writes: [self.writes[1], None],
-            ..*self
-        };
+        self.writes = [self.writes[1], None];
         let mut succeeded = outcome == WriteOutcome::Delivered;
-        next.failures += u8::from(!succeeded);
+        self.failures += u8::from(!succeeded);
         if outcome != WriteOutcome::RequestLost {
-            let mut state = next.share_state();
+            let mut state = self.share_state();
             let mut request = to_protocol(&write);
             if profile == ShareProfile::NoFencing {
                 request.leader_epoch = self.persisted.leader_epoch.into();
                 request.state_epoch = self.persisted.state_epoch.into();
             }
             succeeded &= state.write(&request, profile.settings().rules).is_ok();
-            next.set_share_state(&state);
+            self.set_share_state(&state);
         }
-        if write.leader_epoch == next.leader_epoch && write.state_epoch == next.state_epoch {
-            let mut partition = next.partition(profile);
+        if write.leader_epoch == self.leader_epoch && write.state_epoch == self.state_epoch {
+            let mut partition = self.partition(profile);
             partition.complete_write(write_id(write.offset, write.kind), succeeded);
-            next.done |= u8::from(succeeded && write.state.is_terminal()) << write.offset;
-            next.set_partition(&partition);
+            self.done |= u8::from(succeeded && write.state.is_terminal()) << write.offset;
+            self.set_partition(&partition);
         }
-        Some(next)
+        Some(())
     }
 }
 

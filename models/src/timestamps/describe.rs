@@ -1,4 +1,4 @@
-//! Labels, variables and conclusions of counterexamples.
+//! Labels and variables of counterexamples.
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
@@ -10,11 +10,7 @@ use super::model::{TimestampAction, Timestamps, properties};
 use super::profile::TimestampCondition;
 use super::state::{Entry, TimestampState, time};
 use crate::macros::{action_kinds_from_variants, describe_properties};
-
-/// `number` is an index from 0. The text counts brokers from 1.
-fn broker(number: u8) -> String {
-    format!("broker {}", number + 1)
-}
+use crate::text::broker;
 
 fn entry(entry: &Entry) -> String {
     let header = entry.header.map_or(String::new(), |header| {

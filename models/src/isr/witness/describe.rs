@@ -25,8 +25,6 @@ impl IsrModel {
 }
 
 impl Describe for IsrModel {
-    const EVALUATES_IN_ONE_PASS: bool = true;
-
     fn evaluate(&self, state: &MonitoredState) -> PropertyResults {
         self.results(state)
     }

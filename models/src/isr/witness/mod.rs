@@ -16,7 +16,7 @@ use super::counter::{Counter, End, Limit};
 use super::setting::{Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect, step};
-use crate::text::{capitalize, or_unknown};
+use crate::text::{broker, capitalize, or_unknown};
 
 /// A run at whose end a counter has its largest value. It is a counterexample if that is above the counter's limit.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,7 +83,7 @@ impl Witness {
             }
             _ => story.narrate(0..self.actions.len()),
         }
-        let brokers = (0..=self.setting.followers.into()).map(broker);
+        let brokers = (0..=self.setting.followers).map(broker);
         Trace {
             model: self.setting.to_string(),
             violated: ViolatedProperty {
@@ -144,8 +144,9 @@ impl Story<'_> {
                 "Broker 1 is the leader, and each follower has just fetched.".to_owned()
             }
             Start::Election => {
-                let follower =
-                    |index| format!("{} {}", broker(index + 1), caught_up(setting, state, index));
+                let follower = |index: usize| {
+                    format!("{} {}", broker(index + 1), caught_up(setting, state, index))
+                };
                 format!(
                     "Broker 1 has just been elected. In its view {}.",
                     (0..state.actual_leo.len()).map(follower).join(", and ")
@@ -216,8 +217,8 @@ impl Story<'_> {
         );
         let sender = action.and_then(|action| match action {
             Action::Append(_) => Some(PRODUCER.to_owned()),
-            Action::Fetch(slot) | Action::Return(slot) => Some(broker(slot.into())),
-            Action::Check => Some(broker(0)),
+            Action::Fetch(slot) | Action::Return(slot) => Some(broker(slot)),
+            Action::Check => Some(broker(0u8)),
             Action::Tick => None,
         });
         self.steps.push(Step {
@@ -225,7 +226,7 @@ impl Story<'_> {
             kind: action.map(|action| Action::VARIANTS[action.kind()].to_owned()),
             message: sender.map(|from| Message {
                 from,
-                to: broker(0),
+                to: broker(0u8),
                 text: text.clone(),
             }),
             action: text,
@@ -239,17 +240,12 @@ impl Story<'_> {
     }
 }
 
-/// Returns the name of the replica in a slot, as in the simulator.
-pub(super) fn broker(slot: usize) -> String {
-    format!("broker {}", slot + 1)
-}
-
 fn isr(members: ReplicaSet) -> String {
     format!("[{}]", members.iter().map(|slot| slot + 1).join(", "))
 }
 
 fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
-    (0..).map(broker).zip(
+    (0u8..).map(broker).zip(
         [state.log_end_offset]
             .into_iter()
             .chain(state.actual_leo.clone()),
@@ -296,7 +292,7 @@ pub(super) fn describe_action(
                 (_, true) => "and reads to the log end".to_owned(),
                 _ => format!("and reads to offset {to}"),
             };
-            format!("{} fetches from offset {from}, {read}", broker(slot.into()))
+            format!("{} fetches from offset {from}, {read}", broker(slot))
         }
         Action::Check if !removed.is_empty() => {
             let reason = |slot: usize| {

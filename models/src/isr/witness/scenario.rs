@@ -28,7 +28,6 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let schedule = witness.schedule();
     let profile =
         profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
-    let delay = |value| Some(SimDuration::from_micros(value).into());
     let leader = setting.leader();
     let tick = ticks_to_micros(setting, 1u8);
     let (sample_every, end) = match setting.tick_ms {
@@ -110,15 +109,15 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
             (
                 "producer".to_owned(),
                 Link {
-                    latency: delay(0),
+                    latency: Some(micros(0)),
                     ..Link::default()
                 },
             ),
             (
                 "follower".to_owned(),
                 Link {
-                    request_latency: delay(1),
-                    response_latency: delay(0),
+                    request_latency: Some(micros(1)),
+                    response_latency: Some(micros(0)),
                     ..Link::default()
                 },
             ),

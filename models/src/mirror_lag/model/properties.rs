@@ -117,10 +117,10 @@ const FRESH: PropertyDef<MirrorLag> = PropertyDef {
 };
 
 /// Returns the properties that apply to a model.
-pub(crate) fn of(model: &MirrorLag) -> impl Iterator<Item = PropertyDef<MirrorLag>> {
+pub(crate) fn of(model: &MirrorLag) -> impl Iterator<Item = &'static PropertyDef<MirrorLag>> {
     PROPERTIES
-        .into_iter()
-        .chain(model.constants.timed.then_some(FRESH))
+        .iter()
+        .chain(model.constants.timed.then_some(&FRESH))
 }
 
 /// Returns the reported lag, unless its end offset is from a topic that was deleted since.

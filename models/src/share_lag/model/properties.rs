@@ -98,8 +98,8 @@ const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
     },
 ];
 
-pub(crate) fn of(_: &ShareLag) -> impl Iterator<Item = PropertyDef<ShareLag>> {
-    PROPERTIES.into_iter()
+pub(crate) fn of(_: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<ShareLag>> {
+    PROPERTIES.iter()
 }
 
 /// Whether a lag can be reported, and all of its inputs are up to date.

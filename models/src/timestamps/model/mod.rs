@@ -2,7 +2,6 @@
 
 pub(super) mod properties;
 
-use isrlab_checker::properties_of;
 use isrlab_sim::properties::Checked;
 use isrlab_sim::properties::timestamps::Append;
 use isrlab_sim::protocol::TimeMs;
@@ -234,21 +233,20 @@ impl Model for Timestamps {
             }
             TimestampAction::Produce {
                 first,
-                second: None,
-                compressed,
-            } => next = self.produce(&next, &[first], compressed),
-            TimestampAction::Produce {
-                first,
-                second: Some(second),
+                second,
                 compressed,
             } => {
-                next = self.produce(&next, &[first, second], compressed);
+                let times: &[_] = match second {
+                    None => &[first],
+                    Some(second) => &[first, second],
+                };
+                next = self.produce(&next, times, compressed);
             }
         }
         Some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties_of(properties::of(self).map(|it| (it.info, it.premise, it.holds)))
+        isrlab_checker::indexed_properties(self)
     }
 }

@@ -103,13 +103,13 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
 ];
 
 /// Returns the properties that apply to a model.
-pub(crate) fn of(model: &Timestamps) -> impl Iterator<Item = PropertyDef<Timestamps>> {
+pub(crate) fn of(model: &Timestamps) -> impl Iterator<Item = &'static PropertyDef<Timestamps>> {
     let of_type = if model.is_create_time() {
-        CREATE_TIME
+        &CREATE_TIME
     } else {
-        LOG_APPEND_TIME
+        &LOG_APPEND_TIME
     };
-    of_type.into_iter().chain(BATCHES).chain(LOOKUPS)
+    of_type.iter().chain(&BATCHES).chain(&LOOKUPS)
 }
 
 /// Returns the pairs of neighbouring records whose epochs have this relation.

@@ -1,7 +1,7 @@
 //! A toy model whose counts are easy to derive: walks on a square grid.
 
 use isrlab_checker::trace::{PathStep, Variable};
-use isrlab_checker::{Describe, PropertyInfo};
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
 use stateright::{Model, Property};
 use strum::VariantNames;
 
@@ -77,6 +77,15 @@ impl Describe for Grid {
         [("near", BEGUN), ("true", BEGUN), ("never-asked", OUTSIDE)]
             .map(info)
             .to_vec()
+    }
+
+    fn evaluate(&self, &(x, y): &(u32, u32)) -> PropertyResults {
+        let has_begun = x + y > 0;
+        PropertyResults::of([
+            (has_begun, x + y >= self.near),
+            (has_begun, false),
+            (false, false),
+        ])
     }
 
     fn action_kinds(&self) -> Vec<String> {
