@@ -6,7 +6,7 @@ use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, PANIC};
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{CheckKind, Control, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckKind, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{Layer, Scenario};
 
@@ -48,11 +48,9 @@ pub(crate) fn save(
             _ => &finding.property,
         }
         .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-        let count = *counts
-            .entry(stem.clone())
-            .and_modify(|count| *count += 1)
-            .or_insert(1);
-        if count > 1 {
+        let count = counts.entry(stem.clone()).or_default();
+        *count += 1;
+        if *count > 1 {
             stem += &format!("-{count}");
         }
         let name = format!("{stem}{FOUND}");
@@ -85,14 +83,14 @@ pub(crate) fn save(
         if shrinks { examples.len() } else { 0 },
         |index| {
             let example = &examples[index];
-            let file = &examples[index].files[0];
+            let file = &example.files[0];
             note(&format!("shrinking {file} for {}", example.finding));
             let shrunk = load(plan, example).and_then(|it| {
                 shrink(
                     &it,
                     &it.profiles()[0],
                     &example.finding,
-                    Control::without_progress(&interrupt::catch()),
+                    interrupt::control(),
                 )
             });
             let shrunk =

@@ -65,7 +65,7 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let fuzzer = fuzzer(args)?;
     let (run, plan, budget) = (&args.run, &fuzzer.plan, fuzzer.budget);
     print_notes(&plan.scenario, &[]);
-    fuzzer.check(Control::without_progress(&interrupt::catch()))?;
+    fuzzer.check(interrupt::control())?;
     let mut folder = run.claim_folder(plan, fuzzer.command(), "-fuzz", budget.is_none())?;
     let mut results = with_progress(!run.output.quiet, |Control { stop, progress }| {
         let progress = &|it: &Progress| progress(&Progress { budget, ..*it });

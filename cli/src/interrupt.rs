@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
+use isrlab_runner::Control;
+
 static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| {
     let installed = ctrlc::set_handler(|| {
         if STOP.swap(true, Ordering::Relaxed) {
@@ -19,6 +21,11 @@ static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| {
 /// Catches SIGINT and SIGTERM, and returns the flag that they set.
 pub(crate) fn catch() -> Arc<AtomicBool> {
     Arc::clone(&STOP)
+}
+
+/// Like [`catch`], for work that shows no progress.
+pub(crate) fn control() -> Control<'static> {
+    Control::without_progress(&STOP)
 }
 
 /// Whether a signal has arrived. The first call starts to catch them.

@@ -10,6 +10,7 @@ use isrlab_scenarios::{
     FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups, rule_library,
 };
 use isrlab_sim::protocol::profile::{Defect, Profile};
+use itertools::Itertools;
 use serde_json::{Value, json};
 
 use crate::args::Format;
@@ -64,12 +65,7 @@ pub(crate) fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     let (text, entries) = if args.profiles {
         with_lines(Profile::all().map(describe_profile).collect())
     } else if args.rules {
-        with_lines(
-            rule_library()
-                .iter()
-                .map(describe_rule)
-                .collect::<Result<_, _>>()?,
-        )
+        with_lines(rule_library().iter().map(describe_rule).try_collect()?)
     } else {
         scenarios()?
     };

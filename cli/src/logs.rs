@@ -7,6 +7,7 @@ use isrlab_kafka::logs::Logs;
 use isrlab_reports::document;
 use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{ExitCode, quoted};
+use itertools::Itertools;
 
 use crate::args::Format;
 use crate::output::{self, Error};
@@ -37,11 +38,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         ExitCode::Held
     };
     if let Some(folder) = &args.out {
-        let names = Vec::from_iter(
-            args.files
-                .iter()
-                .map(|file| quoted(&file.to_string_lossy())),
-        );
+        let mut names = args.files.iter().map(|it| quoted(&it.to_string_lossy()));
         let command = format!("isrlab logs {}", names.join(" "));
         let mut folder = Folder::claim(
             folder,

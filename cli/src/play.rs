@@ -149,15 +149,8 @@ impl Runs {
 
 /// Writes a static site that runs the simulator in the browser.
 fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, RunError> {
-    let next_to_program = || {
-        std::env::current_exe()
-            .ok()
-            .and_then(|program| Some(program.parent()?.join(MODULE)))
-    };
-    let path = module
-        .map(Path::to_owned)
-        .or_else(next_to_program)
-        .unwrap_or_else(|| PathBuf::from(MODULE));
+    let program = std::env::current_exe().unwrap_or_default();
+    let path = module.map_or(program.with_file_name(MODULE), Path::to_owned);
     let module = std::fs::read(&path).map_err(|error| {
         RunError::refused(format!(
             "cannot read the WebAssembly module {}: {error}\nBuild it with\n  rustup target add \

@@ -58,7 +58,7 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
 pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     let (run, plan) = (&args.run, &plan(args)?);
     print_notes(&plan.scenario, &[]);
-    plan.check(Control::without_progress(&interrupt::catch()))?;
+    plan.check(interrupt::control())?;
     let mut folder = run.claim_folder(plan, plan.replay_command(), "", true)?;
     let (results, details) = with_progress(!run.output.quiet, |control| {
         run_observed(run, plan, folder.as_mut(), control)
@@ -78,7 +78,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
     print_notes(&plan.scenario, &plan.axes);
-    plan.check(Control::without_progress(&interrupt::catch()))?;
+    plan.check(interrupt::control())?;
     let mut folder = run.claim_folder(&plan, plan.sweep_command(), "-sweep", true)?;
     let identity = Identity::by_cell(&plan);
     let results = with_progress(!run.output.quiet, |control| {

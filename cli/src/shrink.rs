@@ -1,5 +1,6 @@
 //! `isrlab shrink`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use isrlab_reports::document;
@@ -108,9 +109,7 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
     if let Some((_, profile, finding)) = found.iter().find(|(.., finding)| is_wanted(finding)) {
         return Ok((profile.clone(), finding.clone()));
     }
-    let mut names = Vec::from_iter(found.iter().map(|(.., finding)| finding.to_string()));
-    names.sort();
-    names.dedup();
+    let names = BTreeSet::from_iter(found.iter().map(|(.., finding)| finding.to_string()));
     Err(RunError::refused(match name {
         Some(name) if !names.is_empty() => format!(
             "--finding: the scenario has no finding \"{name}\"; it has {}",

@@ -12,6 +12,7 @@ use isrlab_runner::{ExitCode, RunError, simulate};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
 
 use crate::interrupt;
 use crate::output::{self, Error};
@@ -88,7 +89,7 @@ pub(crate) fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
         output::note(&format!(
             "note: this is the run under {}; use --profile for another: {}",
             profile.name(),
-            Vec::from_iter(offered[1..].iter().map(|other| other.name())).join(", ")
+            offered[1..].iter().map(|other| other.name()).join(", ")
         ));
     }
     let run = Run {
@@ -189,19 +190,13 @@ fn indexes(
     accepted: impl Iterator<Item = impl ToString>,
 ) -> Result<Vec<usize>, Error> {
     let accepted = Vec::from_iter(accepted.map(|it| it.to_string()));
-    let first = accepted[..accepted.len().min(NAMES_MAX)].join(", ");
-    let more = if accepted.len() > NAMES_MAX {
-        ", …"
-    } else {
-        ""
-    };
+    let more = (accepted.len() > NAMES_MAX).then(|| "…".to_owned());
+    let listed = accepted.iter().take(NAMES_MAX).chain(&more).join(", ");
     let index = |name: String| match accepted.iter().position(|it| *it == name) {
         Some(index) => Ok(index),
         None => fail(
             ExitCode::BadInput,
-            format!(
-                "--{option} {name}: the scenario has no such {option}; accepted: {first}{more}"
-            ),
+            format!("--{option} {name}: the scenario has no such {option}; accepted: {listed}"),
         ),
     };
     wanted.iter().map(ToString::to_string).map(index).collect()

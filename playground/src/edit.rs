@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{Fault, FaultKind};
 use isrlab_sim::engine::SimDuration;
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 use toml_edit::ser::ValueSerializer;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Key, Table, TableLike, Value};
@@ -226,7 +227,7 @@ fn push_table(document: &mut DocumentMut, name: &str, table: Value) {
 
 /// Joins the parts of a key, so that `restart.after` and `"restart.after"` are equal.
 fn dotted(path: &[&Key]) -> String {
-    Vec::from_iter(path.iter().map(|key| key.get())).join(".")
+    path.iter().map(|key| key.get()).join(".")
 }
 
 /// Returns the values of a table as TOML, but strings without quotes.

@@ -24,13 +24,16 @@ const PARTITION_FRAMES_MAX: usize = 20_000;
 const MESSAGES_MAX: u64 = 100;
 
 /// A node of the drawing. All clients are one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub(crate) enum DrawnNode {
-    Broker(i32),
     Clients,
     /// In a fault of links: clients that do not include all producers.
+    #[serde(rename = "some clients")]
     SomeClients,
     Controller,
+    #[serde(untagged)]
+    Broker(i32),
 }
 
 impl From<&Node> for DrawnNode {
@@ -39,18 +42,6 @@ impl From<&Node> for DrawnNode {
             Node::Broker(id) => DrawnNode::Broker(*id),
             Node::Client(_) => DrawnNode::Clients,
             Node::Controller => DrawnNode::Controller,
-        }
-    }
-}
-
-/// Writes a broker's id as a number, and the other nodes by name.
-impl Serialize for DrawnNode {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            DrawnNode::Broker(id) => serializer.serialize_i32(*id),
-            DrawnNode::Clients => serializer.serialize_str("clients"),
-            DrawnNode::SomeClients => serializer.serialize_str("some clients"),
-            DrawnNode::Controller => serializer.serialize_str("controller"),
         }
     }
 }

@@ -11,7 +11,7 @@ mod playback;
 #[cfg(target_family = "wasm")]
 pub mod wasm;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use edit::{Edit, Outline, SETTING_TABLES};
@@ -25,6 +25,7 @@ use isrlab_runner::{Control, Plan, Progress, Results, RunError, Sampling, parall
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::MetricId;
+use itertools::Itertools;
 pub use page::{Backend, Start, WORKER, page};
 use playback::Playback;
 use serde::{Deserialize, Serialize};
@@ -105,8 +106,8 @@ struct RunResponse {
     /// The small overview behind the time slider.
     slider: Drawing,
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    rules: Vec<String>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    rules: BTreeSet<String>,
     /// Whether the profiles' results differ enough to draw them side by side.
     results_differ: bool,
     /// One for each profile.
@@ -195,9 +196,7 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
             clip,
         } => {
             let scenario = Scenario::parse(&text, "mine.toml")?;
-            let profile = scenario
-                .profile(&profile)
-                .map_err(|_| Error::NoSuchProfile(profile))?;
+            let profile = profile_of(&scenario, &profile)?;
             let frames = clip.record(scenario.cluster_spec(&profile)?, scenario.seed(), control)?;
             return Ok(serde_json::to_string(&frames)?);
         }
@@ -222,6 +221,11 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
     Ok(response.to_string())
 }
 
+fn profile_of(scenario: &Scenario, name: &str) -> Result<Profile, Error> {
+    let profile = scenario.profile(name);
+    profile.map_err(|_| Error::NoSuchProfile(name.to_owned()))
+}
+
 fn run_scenario(
     scenario: Scenario,
     reference: &str,
@@ -234,16 +238,10 @@ fn run_scenario(
     if profiles.is_empty() {
         keep_default_profiles(&mut plan.profiles);
     } else {
-        let parse = |name: &String| {
-            plan.scenario
-                .profile(name)
-                .map_err(|_| Error::NoSuchProfile(name.clone()))
-        };
-        plan.profiles = profiles
-            .iter()
-            .take(PROFILES_MAX)
-            .map(parse)
-            .collect::<Result<_, _>>()?;
+        let names = profiles.iter().take(PROFILES_MAX);
+        plan.profiles = names
+            .map(|it| profile_of(&plan.scenario, it))
+            .try_collect()?;
     }
     plan.threads = threads;
     let details = record(&plan, control)?;
@@ -271,17 +269,15 @@ fn run_scenario(
         .filter(|(_, fault)| !fault.can_repeat())
         .filter_map(|(periods, fault)| Some((fault.name.clone(), ms(periods.first()?.period.0))))
         .collect();
-    let mut rules = Vec::new();
+    let mut rules = BTreeSet::new();
     for own in plan.scenario.rules() {
-        rules.push(own.alone().name().to_owned());
+        rules.insert(own.alone().name().to_owned());
         rules.extend(
             plan.profiles
                 .iter()
                 .map(|profile| own.on(profile).name().to_owned()),
         );
     }
-    rules.sort_unstable();
-    rules.dedup();
     let figures = figure::figures(&results, &details).into_iter();
     Ok(RunResponse {
         results_differ: !rules.is_empty() || results_differ(&details),
@@ -403,22 +399,13 @@ fn limit_samples(scenario: Scenario) -> Result<Scenario, Error> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicBool;
 
     use serde_json::Value;
 
     use super::*;
 
     fn send(request: Value) -> Value {
-        serde_json::from_str(&respond(
-            &request.to_string(),
-            2,
-            Control {
-                stop: &AtomicBool::new(false),
-                progress: &|_| (),
-            },
-        ))
-        .unwrap()
+        serde_json::from_str(&respond(&request.to_string(), 2, Control::default())).unwrap()
     }
 
     fn text_of(name: &str) -> String {

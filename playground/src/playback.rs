@@ -154,17 +154,12 @@ impl Playback {
         });
         let link_faults =
             faults.filter_map(|(fault, all)| LinkState::of_fault(spec, &fault.effect, all));
-        let traffic = run
-            .summary
-            .history
-            .overview
-            .iter()
-            .map(|(_, totals)| Traffic {
-                acknowledged: totals.acknowledged,
-                errors: totals.errors,
-                wait_max: ms(totals.wait_max.as_nanos()),
-                consumed: totals.read,
-            });
+        let traffic = summary.history.overview.iter().map(|(_, totals)| Traffic {
+            acknowledged: totals.acknowledged,
+            errors: totals.errors,
+            wait_max: ms(totals.wait_max.as_nanos()),
+            consumed: totals.read,
+        });
         let losses = summary.history.losses.iter();
         Playback {
             profile: spec.profile.name().to_owned(),
@@ -177,7 +172,7 @@ impl Playback {
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.reader_names().cloned().collect(),
-            interval: ms(run.summary.history.overview.interval.as_nanos()),
+            interval: ms(summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             link_states: link_faults.chain(saturations).collect(),
             controller_outages: windows_ms(failovers.flat_map(|it| it.1).map(|it| &it.period)),
@@ -206,21 +201,14 @@ fn brokers(run: &RunDetails, plan: &Plan) -> Vec<Broker> {
         }
     }
     for series in run.log.series.utilisation() {
-        let (end, name) = match &series.resource {
-            Resource::Inbound(node) | Resource::Outbound(node) => {
-                (node.into(), "network saturated")
+        let (id, name) = match series.resource {
+            Resource::Inbound(Node::Broker(id)) | Resource::Outbound(Node::Broker(id)) => {
+                (id, "network saturated")
             }
-            Resource::Disk(id) => (DrawnNode::Broker(*id), "disk saturated"),
+            Resource::Disk(id) => (id, "disk saturated"),
             _ => continue,
         };
-        if let DrawnNode::Broker(id) = end {
-            degradations.extend(
-                series
-                    .full_spans()
-                    .into_iter()
-                    .map(|window| (id, window, name)),
-            );
-        }
+        degradations.extend(series.full_spans().into_iter().map(|it| (id, it, name)));
     }
     let brokers = run.spec.brokers.iter().map(|broker| Broker {
         id: broker.id,

@@ -192,6 +192,11 @@ impl Check {
         }
     }
 
+    /// Like [`Check::new`], with `reason` as the evidence of [`Status::NotTested`].
+    pub fn not_tested(kind: CheckKind, name: impl Into<String>, reason: impl Into<String>) -> Self {
+        Check::new(kind, name, Status::NotTested, reason)
+    }
+
     /// Whether `--require` names it.
     pub fn is_required(&self) -> bool {
         self.policy == Some(Policy::Required)

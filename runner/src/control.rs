@@ -37,6 +37,14 @@ pub struct Control<'a> {
     pub progress: &'a (dyn Fn(&Progress) + Sync),
 }
 
+/// Never interrupts, and ignores progress.
+impl Default for Control<'_> {
+    fn default() -> Self {
+        static NEVER: AtomicBool = AtomicBool::new(false);
+        Control::without_progress(&NEVER)
+    }
+}
+
 impl<'a> Control<'a> {
     /// Creates a control that only interrupts.
     pub fn without_progress(stop: &'a AtomicBool) -> Self {

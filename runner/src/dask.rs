@@ -3,7 +3,6 @@
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
-use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
@@ -87,8 +86,7 @@ pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
 }
 
 fn resume<F: Finished>(plan: &Plan, part: &str) -> Result<String, RunError> {
-    let stop = AtomicBool::new(false);
-    let parts = Parts::<F>::new(plan, Path::new(""), Control::without_progress(&stop));
+    let parts = Parts::<F>::new(plan, Path::new(""), Control::default());
     let mut part = serde_json::from_str::<Part<F>>(part)
         .ok()
         .filter(|part| part.number < parts.count())

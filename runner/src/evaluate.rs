@@ -59,10 +59,9 @@ pub(crate) fn checks(
         )
     }));
     if summary.events == 0 {
-        checks.push(Check::new(
+        checks.push(Check::not_tested(
             CheckKind::Start,
             "nothing ran",
-            Status::NotTested,
             "choose a longer --duration",
         ));
     }

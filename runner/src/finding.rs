@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use crate::{Check, CheckKind, EXPECTATION, Status};
@@ -42,10 +43,8 @@ impl Finding {
 
     /// Returns the findings of a run, the most serious first.
     pub fn all_in(checks: &[Check]) -> Vec<Finding> {
-        let mut findings: Vec<Finding> = checks.iter().filter_map(Finding::of).collect();
-        findings.sort();
-        findings.dedup();
-        findings
+        let findings = checks.iter().filter_map(Finding::of);
+        findings.sorted().dedup().collect()
     }
 
     /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.

@@ -1,6 +1,7 @@
 //! `--require` and `--allow`, for runs and models alike.
 
 use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownName};
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use crate::{Check, CheckKind, Finding, Policy, RunError, Status};
@@ -87,7 +88,7 @@ impl Gate {
     /// `checks` are those of one run, or of a search under one profile.
     pub fn untested<'a>(&self, checks: impl Iterator<Item = &'a Check> + Clone) -> Vec<Check> {
         let mut gaps = Vec::new();
-        for name in &self.require {
+        for name in self.require.iter().unique() {
             let same = checks
                 .clone()
                 .filter(|it| it.kind.is_property() && it.name == *name);
@@ -97,10 +98,7 @@ impl Gate {
                 Some(_) => continue,
             };
             let clause = format!("the required property {name} was not tested");
-            let gap = Check::new(CheckKind::Completion, clause, Status::NotTested, reason);
-            if !gaps.contains(&gap) {
-                gaps.push(gap);
-            }
+            gaps.push(Check::not_tested(CheckKind::Completion, clause, reason));
         }
         gaps
     }

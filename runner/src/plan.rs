@@ -1,11 +1,13 @@
 //! The runs to do: a scenario under profiles, values and seeds.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use crate::folder::CommandKind;
@@ -326,12 +328,9 @@ impl Plan {
         self.gate
             .validate(&CheckNames::of_scenario(self.scenario.file()))?;
         let refuse = |message: String| Err(RunError::refused(message));
-        for (index, axis) in self.axes.iter().enumerate() {
-            let key = axis.key();
-            if self.axes[..index]
-                .iter()
-                .any(|earlier| earlier.key() == key)
-            {
+        let mut keys = BTreeSet::new();
+        for key in self.axes.iter().map(Axis::key) {
+            if !keys.insert(key) {
                 return refuse(format!(
                     "{key} is varied twice; use --vary once for each key"
                 ));
@@ -434,7 +433,7 @@ impl Plan {
                 .vary
                 .iter()
                 .map(|text| text.parse().map_err(invalid))
-                .collect::<Result<_, _>>()?,
+                .try_collect()?,
             seeds: stored.seeds,
             strict: stored.strict,
             gate: stored.gate,

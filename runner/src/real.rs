@@ -132,7 +132,7 @@ impl RunRecord {
         }
         for it in scenario.invariants_under(&cell.spec.profile) {
             let kind = CheckKind::Invariant;
-            checks.push(Check::new(kind, it.name, Status::NotTested, NOT_OBSERVED));
+            checks.push(Check::not_tested(kind, it.name, NOT_OBSERVED));
         }
         RunRecord { checks, ..record }
     }

@@ -225,12 +225,7 @@ impl Results {
             .collect();
         if cell.runs < plan.seeds.count {
             let evidence = format!("{} runs of the cell finished", cell.runs);
-            let check = Check::new(
-                CheckKind::Completion,
-                INTERRUPTED,
-                Status::NotTested,
-                evidence,
-            );
+            let check = Check::not_tested(CheckKind::Completion, INTERRUPTED, evidence);
             totals.push(CheckTotal::new(check, plan.strict));
         }
         cell.outcome = Outcome::of(&totals);
@@ -292,10 +287,9 @@ impl Results {
             checks.len(),
             self.plan.scenario.expectations().len()
         );
-        vec![Check::new(
+        vec![Check::not_tested(
             CheckKind::Premise,
             DROPPED_EXPECTATIONS,
-            Status::NotTested,
             evidence,
         )]
     }
@@ -304,7 +298,7 @@ impl Results {
         let name = expectation.sentence();
         Check {
             place: self.plan.scenario.location_of(expectation),
-            ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
+            ..Check::not_tested(CheckKind::Expectation, name, reason)
         }
     }
 
@@ -332,12 +326,7 @@ impl Results {
             }
             checks.push(Check {
                 place: unused.place.clone(),
-                ..Check::new(
-                    CheckKind::Setting,
-                    unused.label(),
-                    Status::NotTested,
-                    unused.reason,
-                )
+                ..Check::not_tested(CheckKind::Setting, unused.label(), unused.reason)
             });
         }
         self.checks.extend(

@@ -38,7 +38,7 @@ impl Run {
             duration_ns: summary.at(ReadAt::EndOfLoad).duration_ns,
             metrics: METRICS
                 .iter()
-                .map(|metric| metric.value(&summary).map(ExactValue::from))
+                .map(|metric| metric.value(&summary))
                 .collect(),
             checks,
             not_validated: unvalidated::parts(&cell.spec, &summary),
@@ -58,7 +58,7 @@ pub struct RunRecord {
     /// The virtual length of the run, without settling.
     pub duration_ns: u64,
     /// In the order of [`METRICS`].
-    pub(crate) metrics: Vec<Option<ExactValue>>,
+    pub(crate) metrics: Vec<Option<MetricValue>>,
     /// Its properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -71,7 +71,7 @@ pub struct RunRecord {
 impl RunRecord {
     /// Returns the exact value of a metric; `None` if it has none.
     pub fn metric(&self, id: MetricId) -> Option<MetricValue> {
-        self.metrics.get(id as usize)?.map(MetricValue::from)
+        *self.metrics.get(id as usize)?
     }
 
     /// Returns the value of a metric in its unit; `None` if it has none.
@@ -165,40 +165,4 @@ pub fn run_unobserved(
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunRecord>, RunError> {
     Ok(run(cell, seed, Sampling::ForChecks, &mut NoObserver, keep_going)?.map(|run| run.record))
-}
-
-/// A [`MetricValue`] that survives a round trip through JSON exactly.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) enum ExactValue {
-    #[serde(rename = "c")]
-    Count(i64),
-    #[serde(rename = "n")]
-    Nanos(u64),
-    #[serde(rename = "m")]
-    Millis(i64),
-    /// The bits of the `f64`.
-    #[serde(rename = "r")]
-    PerSecond(u64),
-}
-
-impl From<MetricValue> for ExactValue {
-    fn from(value: MetricValue) -> Self {
-        match value {
-            MetricValue::Count(count) => ExactValue::Count(count),
-            MetricValue::Nanos(nanos) => ExactValue::Nanos(nanos),
-            MetricValue::Millis(millis) => ExactValue::Millis(millis),
-            MetricValue::PerSecond(rate) => ExactValue::PerSecond(rate.to_bits()),
-        }
-    }
-}
-
-impl From<ExactValue> for MetricValue {
-    fn from(number: ExactValue) -> Self {
-        match number {
-            ExactValue::Count(count) => MetricValue::Count(count),
-            ExactValue::Nanos(nanos) => MetricValue::Nanos(nanos),
-            ExactValue::Millis(millis) => MetricValue::Millis(millis),
-            ExactValue::PerSecond(bits) => MetricValue::PerSecond(f64::from_bits(bits)),
-        }
-    }
 }

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
@@ -197,7 +196,7 @@ impl Scenario {
                 plan.runs()
             )));
         }
-        plan.check(Control::without_progress(&AtomicBool::new(false)))?;
+        plan.check(Control::default())?;
         let run = run(
             &plan.prepare(0)?,
             plan.seeds.first,
@@ -230,7 +229,7 @@ impl Scenario {
 }
 
 fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
-    plan.check(Control::without_progress(&AtomicBool::new(false)))?;
+    plan.check(Control::default())?;
     let records = parallel(plan.threads, plan.runs(), |number| {
         let (cell, seed) = plan.run(number);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)

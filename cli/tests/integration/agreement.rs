@@ -91,7 +91,7 @@ proptest! {
         prop_assert_eq!(max("o/incidents.csv", "unavailable_max_ms"), metric("unavailable_ms_max"));
 
         let request = json!({ "type": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
-        let control = Control { stop: &false.into(), progress: &|_| {} };
+        let control = Control::default();
         let playground: Value = serde_json::from_str(&isrlab_playground::respond(&request, 1, control)).unwrap();
         if metric("records_delayed") > 0.0 {
             prop_assert_eq!(max("o/incidents.csv", "produce_wait_max_ms"), wait);

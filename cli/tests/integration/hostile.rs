@@ -69,10 +69,7 @@ fn too_many_clients_for_the_partitions_are_refused() {
 
         let request =
             serde_json::json!({ "type": "run", "text": text, "name": "many", "profiles": [] });
-        let control = isrlab_runner::Control {
-            stop: &false.into(),
-            progress: &|_| (),
-        };
+        let control = isrlab_runner::Control::default();
         let response = isrlab_playground::respond(&request.to_string(), 1, control);
         assert!(response.contains("too large to simulate"), "{response}");
     }

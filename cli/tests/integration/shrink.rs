@@ -43,13 +43,7 @@ fn first_finding(text: &str) -> (Scenario, Finding) {
 fn shrunk(text: &str) -> Shrunk {
     let (scenario, finding) = first_finding(text);
     let profile = &scenario.profiles()[0];
-    let shrunk = shrink(
-        &scenario,
-        profile,
-        &finding,
-        Control::without_progress(&AtomicBool::new(false)),
-    )
-    .unwrap();
+    let shrunk = shrink(&scenario, profile, &finding, Control::default()).unwrap();
     let text = shrunk.scenario.source_text();
     let reloaded = Scenario::parse(text, "shrunk").unwrap();
     assert!(

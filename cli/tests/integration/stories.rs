@@ -1,17 +1,12 @@
 //! Stories of violations, in `replay` and in the playground.
 
-use std::sync::atomic::AtomicBool;
-
 use isrlab_runner::Control;
 use serde_json::{Value, json};
 
 use crate::common::*;
 
 fn send(request: Value) -> Value {
-    let control = Control {
-        stop: &AtomicBool::new(false),
-        progress: &|_| (),
-    };
+    let control = Control::default();
     let response = isrlab_playground::respond(&request.to_string(), 1, control);
     serde_json::from_str(&response).unwrap()
 }

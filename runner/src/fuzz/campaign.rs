@@ -166,10 +166,9 @@ impl Attempt {
                 attempt.checks.extend(checks);
                 attempt.visits = visits;
             }
-            Ok(Err(reason)) => attempt.checks.push(Check::new(
+            Ok(Err(reason)) => attempt.checks.push(Check::not_tested(
                 CheckKind::Premise,
                 REFUSED,
-                Status::NotTested,
                 reason.to_string(),
             )),
             Err(Panic { location, message }) => attempt.checks.push(Check {
@@ -342,12 +341,7 @@ impl Campaign {
             CheckKind::Probe => Some(check),
             CheckKind::Guarantee if self.checks.iter().all(|it| it.check.name != check.name) => {
                 let reason = "no run as written reached it";
-                Some(Check::new(
-                    check.kind,
-                    check.name,
-                    Status::NotTested,
-                    reason,
-                ))
+                Some(Check::not_tested(check.kind, check.name, reason))
             }
             _ => None,
         }
@@ -522,14 +516,9 @@ fuzz.kinds = ['crash', 'pause']";
             strict: true,
             ..Plan::replay(Scenario::parse(text, "t").unwrap(), "t")
         };
-        let control = Control {
-            stop: &false.into(),
-            progress: &|_| {},
-        };
-        let (mut campaign, deadline) = (
-            Campaign::default(),
-            Instant::now() + Duration::from_secs(600),
-        );
+        let control = Control::default();
+        let mut campaign = Campaign::default();
+        let deadline = Instant::now() + Duration::from_secs(600);
         campaign
             .advance(&plan, &(0..5), control, deadline, simulate)
             .unwrap();

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use indexmap::IndexMap;
 use isrlab_scenarios::LoadError;
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::{SimTime, Stream};
@@ -98,10 +99,8 @@ pub(super) struct Parent {
 /// The number of combinations is finite, so memory does not grow with the number of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Corpus {
-    /// In the order in which the combinations were first reached.
-    entries: Vec<(Visit, Arc<Parent>)>,
-    /// The index in `entries` by the bits of a combination.
-    indexes: foldhash::HashMap<u32, usize>,
+    /// By the bits of a combination, in the order in which they were first reached.
+    entries: IndexMap<u32, (Visit, Arc<Parent>), foldhash::fast::RandomState>,
 }
 
 impl Corpus {
@@ -123,9 +122,9 @@ impl Corpus {
     }
 
     pub(super) fn is_improved_by(&self, visit: &Visit) -> bool {
-        let known = self.indexes.get(&visit.state);
+        let known = self.entries.get(&visit.state);
         // Fewer faults leave more room for mutations.
-        known.is_none_or(|&index| visit.faults < self.entries[index].0.faults)
+        known.is_none_or(|(best, _)| visit.faults < best.faults)
     }
 
     /// Adds the [discoveries](Self::discoveries) of a run of `scenario`.
@@ -135,14 +134,8 @@ impl Corpus {
             cluster: OnceLock::new(),
         });
         for &visit in discoveries {
-            let entry = (visit, Arc::clone(&scenario));
-            match self.indexes.get(&visit.state) {
-                Some(&index) if self.is_improved_by(&visit) => self.entries[index] = entry,
-                Some(_) => {}
-                None => {
-                    self.indexes.insert(visit.state, self.entries.len());
-                    self.entries.push(entry);
-                }
+            if self.is_improved_by(&visit) {
+                self.entries.insert(visit.state, (visit, scenario.clone()));
             }
         }
     }

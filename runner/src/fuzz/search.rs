@@ -7,6 +7,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
+use itertools::Itertools;
 use serde::Serialize;
 
 use super::campaign::{
@@ -105,7 +106,7 @@ impl Fuzzer {
         let campaigns = parts.count() / plan.cells();
         for index in (0..campaigns).take_while(|_| !parts.control.is_stopped()) {
             let open = (0..plan.cells()).map(|cell| parts.load(cell * campaigns + index));
-            let mut open: Vec<_> = open.collect::<Result<_, _>>()?;
+            let mut open: Vec<_> = open.try_collect()?;
             let save = |open: &[_]| open.iter().try_for_each(|part| parts.save(part));
             let (mut seeds, seeds_max) = (0, parts.runs(index).len());
             let mut deadline = Instant::now() + SAVE_INTERVAL;
@@ -215,7 +216,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             .filter(|check| check.status > Status::NotTested)
     };
     let lacks = |property: Property| !tested().any(|check| check.name == property.name());
-    let gap = |kind, name: &str, reason| Check::new(kind, name, Status::NotTested, reason);
+    let gap = |kind, name: &str, reason| Check::not_tested(kind, name, reason);
     let mut gaps = Vec::from_iter(
         generator(plan, cell)
             .kinds()

@@ -3,6 +3,7 @@
 use isrlab_scenarios::file::{BrokerRef, Fault, ListedBroker, Node, Rate, ScenarioFile};
 use isrlab_sim::event::NoObserver;
 use isrlab_sim::summary::ReadAt;
+use itertools::Itertools;
 
 use super::{Margin, Search};
 use crate::layout::Layout;
@@ -123,12 +124,8 @@ pub(crate) fn remove_brokers(search: &mut Search<'_>) {
 pub(crate) fn renumber(search: &mut Search<'_>) {
     let spec = search.spec();
     let replicas = (Layout::of(&spec).partitions.into_iter()).flat_map(|name| name.brokers);
-    let mut order = Vec::new();
-    for id in replicas.chain(spec.brokers.iter().map(|broker| broker.id)) {
-        if !order.contains(&id) {
-            order.push(id);
-        }
-    }
+    let ids = replicas.chain(spec.brokers.iter().map(|broker| broker.id));
+    let order = ids.unique().collect_vec();
     search
         .attempt_with_any_seed(|file| map_brokers(file, order.len(), &|id| number_in(&order, id)));
 }

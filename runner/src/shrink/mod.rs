@@ -150,7 +150,7 @@ pub fn shrink(
     let start = prepare(scenario, profile, finding)?;
     let oracle = Oracle::new(&start, profile, finding, control)?;
     let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
-    let mut search = Search::new(start, &fails, SEARCH_SEEDS, control.stop);
+    let mut search = Search::new(start, &fails, control.stop);
     search.keeps_promises = oracle.has_unknown_cause();
     search.keeps_settings = finding.kind.is_users();
     if !finding.kind.is_users() {

@@ -2,7 +2,6 @@
 
 use std::cell::Cell as Counter;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimDuration;
@@ -158,7 +157,7 @@ impl<'a> Oracle<'a> {
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
             virtual_ns_done: virtual_ns,
         });
-        let (checks, _) = run(scenario, self.profile, seed, self.control.stop).ok()?;
+        let (checks, _) = run(scenario, self.profile, seed, self.control).ok()?;
         Some(checks)
     }
 }
@@ -212,7 +211,7 @@ pub(crate) fn measure(
     scenario: &Scenario,
     profile: &Profile,
 ) -> Result<(Vec<Check>, Size), RunError> {
-    let (checks, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
+    let (checks, summary) = run(scenario, profile, scenario.seed(), Control::default())?;
     let file = scenario.file();
     let spec = scenario.cluster_spec(profile).map_err(RunError::refused)?;
     let size = Size {
@@ -234,10 +233,10 @@ fn run(
     scenario: &Scenario,
     profile: &Profile,
     seed: u64,
-    stop: &AtomicBool,
+    control: Control<'_>,
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
     let cell = Cell::new(0, scenario.clone(), profile).map_err(RunError::refused)?;
-    let mut keep_going = |_| !stop.load(Ordering::Relaxed);
+    let mut keep_going = |_| !control.is_stopped();
     let simulate = || {
         crate::run(
             &cell,

@@ -10,7 +10,7 @@ use isrlab_sim::event::Observer;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 
-use super::{Pass, RUNS_MAX};
+use super::{Pass, RUNS_MAX, SEARCH_SEEDS};
 use crate::folder::digest;
 use crate::simulate;
 
@@ -36,8 +36,7 @@ pub(crate) struct Search<'a> {
     pub keeps_settings: bool,
     /// Whether a scenario fails in the wanted way with a seed.
     fails: &'a dyn Fn(&Scenario, u64) -> bool,
-    other_seeds: Range<u64>,
-    /// The number of `other_seeds` with which `best` fails.
+    /// The number of [`SEARCH_SEEDS`] with which `best` fails.
     score: usize,
     /// Digests of all candidates. None is tried twice, so passes cannot undo each other forever.
     tried: HashSet<String>,
@@ -52,17 +51,15 @@ impl<'a> Search<'a> {
     pub(crate) fn new(
         start: Scenario,
         fails: &'a dyn Fn(&Scenario, u64) -> bool,
-        other_seeds: Range<u64>,
         stop: &'a AtomicBool,
     ) -> Self {
-        let failing = other_seeds.clone().filter(|&seed| fails(&start, seed));
+        let failing = SEARCH_SEEDS.filter(|&seed| fails(&start, seed));
         Search {
             score: failing.count(),
             best: start,
             keeps_promises: false,
             keeps_settings: false,
             fails,
-            other_seeds,
             tried: HashSet::new(),
             accepted: 0,
             budget: RUNS_MAX,
@@ -134,7 +131,7 @@ impl<'a> Search<'a> {
     pub(crate) fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
         let mut edited = self.file().clone();
         edit(&mut edited);
-        let others = self.other_seeds.clone().map(Some);
+        let others = SEARCH_SEEDS.map(Some);
         let mut seeds = [edited.seed].into_iter().chain(others);
         edited != *self.file()
             && seeds.any(|seed| {
@@ -170,7 +167,7 @@ impl<'a> Search<'a> {
 
     /// Returns the score of a candidate; `None` if it does not fail, or misses the margin.
     fn score_of(&mut self, candidate: &Scenario, margin: Margin) -> Option<usize> {
-        let mut score = self.other_seeds.clone().count();
+        let mut score = SEARCH_SEEDS.count();
         let majority = score / 2 + 1;
         let required = match margin {
             Margin::Majority if self.score >= majority => majority,
@@ -181,7 +178,7 @@ impl<'a> Search<'a> {
         if score < required || !(self.fails)(candidate, candidate.seed()) {
             return None;
         }
-        for seed in self.other_seeds.clone() {
+        for seed in SEARCH_SEEDS {
             self.budget = self.budget.saturating_sub(1);
             score -= usize::from(!(self.fails)(candidate, seed));
             if score < required {

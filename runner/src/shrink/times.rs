@@ -4,6 +4,7 @@
 
 use isrlab_scenarios::file::{Fault, ScenarioFile};
 use isrlab_sim::engine::SimDuration;
+use itertools::Itertools;
 
 use super::{Margin, Search};
 
@@ -164,10 +165,7 @@ fn shift(file: &mut ScenarioFile, step: SimDuration, target: SimDuration) {
 /// Returns the steps in ascending order.
 fn steps(file: &ScenarioFile) -> Vec<SimDuration> {
     let times = (file.faults.iter()).flat_map(|fault| [Some(fault.at.0), fault.end()]);
-    let mut steps: Vec<SimDuration> = times.flatten().collect();
-    steps.sort();
-    steps.dedup();
-    steps
+    times.flatten().sorted().dedup().collect()
 }
 
 /// Returns the units that are small compared with the run; at least one.

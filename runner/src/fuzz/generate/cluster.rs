@@ -117,11 +117,7 @@ pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) 
             topic: Some("a".into()),
             partition: Some(Partitioner::Fixed(0)),
             record_bytes: Some(Bytes(10)),
-            arrivals: Some(Arrivals {
-                kind: Some(ArrivalKind::Poisson),
-                rate: Some(Rate::Events(5.0)),
-                ..Arrivals::default()
-            }),
+            arrivals: Some(poisson(5.0)),
             settings: Settings::default()
                 .with("acks", Acks::All)
                 .with("request.timeout.ms", timeout)
@@ -136,6 +132,14 @@ pub(crate) fn draw_races(settings: &mut Settings, profile: &Profile, random: &mu
     let controller = (profile.controller.has_zookeeper()).then_some("controller.partition.time");
     for key in ["metadata.time", "wake.time"].into_iter().chain(controller) {
         set(settings, key, random.maybe(8, &["0s", "100ms"]));
+    }
+}
+
+fn poisson(per_second: f64) -> Arrivals {
+    Arrivals {
+        kind: Some(ArrivalKind::Poisson),
+        rate: Some(Rate::Events(per_second)),
+        ..Arrivals::default()
     }
 }
 
@@ -273,13 +277,10 @@ fn producer(
     } else {
         random.pick(&[Acks::None, Acks::Leader, Acks::All])
     };
-    let rate = Some(Rate::Events(random.pick(&[1.0, 1.0, 2.0, 2.0, 5.0, 10.0])));
+    let per_second = random.pick(&[1.0, 1.0, 2.0, 2.0, 5.0, 10.0]);
+    let rate = Some(Rate::Events(per_second));
     let arrivals = match random.between(0, 3) {
-        0 => Some(Arrivals {
-            kind: Some(ArrivalKind::Poisson),
-            rate,
-            ..Arrivals::default()
-        }),
+        0 => Some(poisson(per_second)),
         1 => Some(Arrivals {
             kind: Some(ArrivalKind::OnOff),
             rate,
@@ -419,11 +420,7 @@ pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random:
         name: "skewed".into(),
         topic: Some("a".into()),
         partition: Some(Partitioner::Fixed(0)),
-        arrivals: Some(Arrivals {
-            kind: Some(ArrivalKind::Poisson),
-            rate: Some(Rate::Events(1.0)),
-            ..Arrivals::default()
-        }),
+        arrivals: Some(poisson(1.0)),
         record_spacing: Some(Duration::from_millis(400)),
         clock_offset: Some(SignedDuration {
             nanos: offset_ms * 1_000_000,

@@ -3,6 +3,7 @@
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX};
+use itertools::Itertools;
 
 use super::Random;
 use crate::fuzz::Visit;
@@ -73,16 +74,13 @@ impl Target<'_> {
             let number = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
             (topic, number)
         });
-        let mut replicas = topic.partitions[partition].replicas.clone();
+        let first = &topic.partitions[partition].replicas;
         let is_about_partition = |fault: &&Fault| {
             fault.topic.as_ref() == Some(&topic.name) && fault.partition == Some(partition)
         };
         let assigned = others.iter().filter(is_about_partition);
-        for id in assigned.flat_map(|fault| fault.replicas.iter().flatten()) {
-            if !replicas.contains(id) {
-                replicas.push(*id);
-            }
-        }
+        let later = assigned.flat_map(|fault| fault.replicas.iter().flatten());
+        let replicas = first.iter().chain(later).copied().unique().collect_vec();
         let id = match focus.and_then(|visit| replicas.get(visit.slot)) {
             Some(&id) if random.one_in(2) => id,
             _ => random.pick(&replicas),
@@ -112,7 +110,7 @@ impl Target<'_> {
             extra: kind.accepts("extra").then_some(extra),
             ..Fault::default()
         };
-        let first = &topic.partitions[partition].replicas;
+
         // Only the kinds with further keys need an arm.
         match kind {
             PowerLoss => {
@@ -200,7 +198,7 @@ impl Target<'_> {
     fn client(&self, random: &mut Random) -> Option<String> {
         let groups = self.spec.lag.share_groups.iter().map(|it| &it.name);
         let names = Vec::from_iter(self.spec.producers.iter().map(|it| &it.name).chain(groups));
-        (!names.is_empty()).then(|| names[random.between(0, names.len() - 1)].clone())
+        (!names.is_empty()).then(|| random.pick(&names).clone())
     }
 
     /// Draws the sides of a network partition that affects broker `id`.

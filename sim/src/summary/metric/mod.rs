@@ -40,7 +40,7 @@ impl Unit {
 }
 
 /// The value of a metric in one run.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum MetricValue {
     /// For [`Unit::Count`].
     Count(i64),
