@@ -10,7 +10,7 @@ use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::group::grouped;
-use crate::human::counted;
+use crate::human::{counted, joined};
 use crate::wording::{clause, evidence};
 
 /// GitHub shows no more than ten errors of a step.
@@ -128,13 +128,8 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
                     escape_property(line)
                 )
             });
-            let under = if total.profile.is_empty() {
-                ""
-            } else {
-                " under "
-            };
-            let title =
-                escape_property(&format!("{name}{under}{}: {}", total.profile, title(total)));
+            let run = joined(name, " under ", &total.profile);
+            let title = escape_property(&format!("{run}: {}", title(total)));
             out += &format!(
                 "::{level} {place}title={title}::{}\n",
                 escape_data(&message(total))

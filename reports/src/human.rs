@@ -129,6 +129,20 @@ pub fn listed(names: impl IntoIterator<Item: Display>) -> String {
     }
 }
 
+/// Returns ` (PREFIXa, b)`, or an empty string without any part.
+pub(crate) fn in_brackets(prefix: &str, mut parts: impl Iterator<Item = impl Display>) -> String {
+    match parts.join(", ") {
+        text if text.is_empty() => text,
+        text => format!(" ({prefix}{text})"),
+    }
+}
+
+/// Omits the separator if a part is empty.
+pub(crate) fn joined(first: &str, separator: &str, second: &str) -> String {
+    let parts = [first, second].into_iter();
+    parts.filter(|it| !it.is_empty()).join(separator)
+}
+
 /// Converts the first letter to upper case.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();

@@ -38,20 +38,14 @@ pub struct CheckView {
 /// Builds the document. `outcome` is that of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
     let sections = [
-        Section {
-            has_title_in_text: false,
-            ..Section::new("properties", "Properties", overview(check, outcome, view))
-        },
+        Section::new("properties", "Properties", overview(check, outcome, view)).titled(false),
         Section::new(
             "counterexamples",
             "Counterexamples",
             counterexample_diagrams(check, view),
         ),
         Section::new("results", "Single results", [result_table(check, view)]),
-        match searches(check, view) {
-            blocks if view.full => Section::new("searched", "Searches", blocks),
-            blocks => Section::new("searched", "Searches", [Block::on_page(blocks)]),
-        },
+        Section::new("searched", "Searches", searches(check, view)),
     ];
     let stories = counterexample_texts(check, view)
         .into_iter()
@@ -291,7 +285,7 @@ fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
     results.filter_map(|it| block(it.cell?)).collect()
 }
 
-fn searches(check: &Results, view: &CheckView) -> [Block; 3] {
+fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
     let unexercised = check.unexercised.iter().map(|name| {
         Item::new(
             Mark::Inconclusive,
@@ -341,10 +335,10 @@ fn searches(check: &Results, view: &CheckView) -> [Block; 3] {
             actions.chain(properties).chain([collision]).join("; "),
         )
     }));
-    let counts = if view.full {
-        counts
-    } else {
-        Block::collapsed("Actions taken and states tested", [counts])
-    };
-    [Block::items(unexercised), table, counts]
+    let items = Block::items(unexercised);
+    if view.full {
+        return vec![items, table, counts];
+    }
+    let counts = Block::collapsed("Actions taken and states tested", [counts]);
+    vec![Block::on_page([items, table, counts])]
 }

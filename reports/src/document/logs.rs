@@ -311,10 +311,7 @@ impl<'a> View<'a> {
                 counted(more, "more row")
             ))
         });
-        Section {
-            has_title_in_text: true,
-            ..Section::new(id, title, [table.build()].into_iter().chain(note))
-        }
+        Section::new(id, title, [table.build()].into_iter().chain(note)).titled(true)
     }
 
     fn by_leader(&self) -> Section {

@@ -117,6 +117,12 @@ impl Section {
             blocks,
         }
     }
+
+    /// Decides whether terminal text has the title.
+    fn titled(mut self, has_title_in_text: bool) -> Self {
+        self.has_title_in_text = has_title_in_text;
+        self
+    }
 }
 
 fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {

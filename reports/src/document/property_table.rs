@@ -215,13 +215,14 @@ impl PropertyTable {
         let left = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
         let mut lines = Vec::new();
         for (heading, rows) in &self.groups {
+            let heading = format!("{:─<left$}", format!("{heading} "));
             if lines.is_empty() {
                 let titles = side_by_side(&self.titles, &widths);
                 let mut corner = vec![String::new(); titles.len().saturating_sub(1)];
-                corner.push(format!("{:─<left$}", format!("{heading} ")));
+                corner.push(heading);
                 lines = side_by_side(&[corner, titles], &[left, 0]);
             } else {
-                lines.push(format!("{:─<left$}", format!("{heading} ")));
+                lines.push(heading);
             }
             for row in rows {
                 let options = Options::new(left).subsequent_indent(GAP);

@@ -33,8 +33,8 @@ pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
         lag::figure,
         timestamps::figure,
     ];
-    let over_time = over_time.iter().filter(|_| !details.runs.is_empty());
-    let mut figures = Vec::from_iter(over_time.filter_map(|figure| figure(details)));
+
+    let mut figures = Vec::from_iter(over_time.iter().filter_map(|figure| figure(details)));
     let mut seeds = crate::human::seeds(plan.seeds.first, plan.seeds.count);
     if !figures.is_empty() && plan.seeds.count > 1 {
         seeds = format!(

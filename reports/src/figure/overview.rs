@@ -13,7 +13,7 @@ use super::model::{
 };
 use super::replay;
 use super::scale::Scale;
-use crate::human::{counted, duration, ms};
+use crate::human::{counted, length, ms};
 use crate::run_log::{Details, RunDetails};
 
 const THROUGHPUT: &str = "records per second";
@@ -32,10 +32,8 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     for title in [THROUGHPUT, WAIT, PARTITIONS] {
         figure.omit_if_zero(title);
     }
-    let interval = ms(details.runs[0].summary.history.overview.interval.as_nanos());
-    figure
-        .caption
-        .push(format!("Intervals of {}.", duration(interval)));
+    let interval = length(details.runs[0].summary.history.overview.interval);
+    figure.caption.push(format!("Intervals of {interval}."));
     (!figure.panels[0].rows.is_empty()).then_some(figure)
 }
 
@@ -51,11 +49,7 @@ fn line(
         .overview
         .iter()
         .map(|(time, it)| (ms(time.start), value(&it)));
-    Series::line(
-        name,
-        style,
-        steps(values, ms(run.end_of_load().duration_ns)),
-    )
+    Series::line(name, style, steps(values, run.end_ms()))
 }
 
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
@@ -77,7 +71,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
             let records: u64 = chunk.iter().map(|it| records(&it.1)).sum();
             (ms(from), Some(records as f64 / (ms(to - from) / 1e3)))
         });
-        steps(rates, ms(run.end_of_load().duration_ns)).collect_vec()
+        steps(rates, run.end_ms()).collect_vec()
     };
     let offered = runs
         .first()
@@ -188,11 +182,7 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
             .into_iter()
             .chain(series.points.iter().map(|it| ms(it.0)));
         let shares = starts.zip(series.points.iter().map(|it| Some(it.1)));
-        let line = Series::line(
-            name,
-            style,
-            steps(shares, ms(run.end_of_load().duration_ns)),
-        );
+        let line = Series::line(name, style, steps(shares, run.end_ms()));
         if style == BEHIND { line.wide() } else { line }
     });
     Some(Row {
@@ -223,13 +213,7 @@ pub fn slider(details: &Details) -> Figure {
                 .overview
                 .iter()
                 .map(|(time, it)| (ms(time.start), state(&it) == Some(index)));
-            bars(
-                name,
-                colour,
-                lane,
-                0.8,
-                spans_where(states, ms(run.end_of_load().duration_ns)),
-            )
+            bars(name, colour, lane, 0.8, spans_where(states, run.end_ms()))
         }));
     }
     let profiles = Vec::from_iter(

@@ -158,7 +158,7 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let partition = &run.partitions[index];
     let samples = run.log.samples.get(index)?;
     let brokers = &run.log.layout.partitions[index].brokers;
-    let mut rows = vec![lanes(brokers, partition, ms(run.end_of_load().duration_ns))];
+    let mut rows = vec![lanes(brokers, partition, run.end_ms())];
     let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {
         let lines = brokers.iter().enumerate().map(|(slot, &broker)| {
             let lags = samples.iter().map(|sample| {

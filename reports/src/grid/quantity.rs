@@ -20,17 +20,16 @@ impl Quantity {
     pub(crate) fn new(key: &Axis) -> Quantity {
         let numbers: Option<Vec<f64>> = key.values().iter().map(|value| value.number()).collect();
         let parts: Vec<&str> = key.key().split('.').collect();
-        let text = || {
-            key.values()
-                .iter()
-                .map(|value| value.text().to_owned())
-                .collect()
-        };
-        let formatted = |numbers: &Option<Vec<f64>>, format: fn(f64) -> String| {
-            numbers.as_ref().map_or_else(text, |numbers| {
-                numbers.iter().copied().map(format).collect()
-            })
-        };
+
+        let formatted =
+            |title, numbers: Option<Vec<f64>>, format: Option<human::Format>| Quantity {
+                title,
+                values: match numbers.as_ref().zip(format) {
+                    Some((numbers, format)) => numbers.iter().copied().map(format).collect(),
+                    None => key.values().iter().map(|it| it.text().to_owned()).collect(),
+                },
+                numbers,
+            };
         let title = match parts.as_slice() {
             // The scenario has the time between requests, but people compare rates.
             ["producer", name, "arrivals", "mean" | "interval"] if key.unit() == Some("ms") => {
@@ -38,30 +37,18 @@ impl Quantity {
                     .filter(|all| all.iter().all(|ms| *ms > 0.0))
                     .map(|all| all.iter().map(|ms| 1e3 / ms).collect());
                 let title = format!("request rate of {name} (requests/s)");
-                return Quantity {
-                    title,
-                    values: formatted(&rates, human::count),
-                    numbers: rates,
-                };
+                return formatted(title, rates, Some(human::count));
             }
             // The scenario has the one-way latency, but the ISR rules depend on the round trip.
             ["link", "follower", "latency", "median"] if key.unit() == Some("ms") => {
                 let round_trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
                 let title = "round trip of a fetch".to_owned();
-                return Quantity {
-                    title,
-                    values: formatted(&round_trips, human::duration),
-                    numbers: round_trips,
-                };
+                return formatted(title, round_trips, Some(human::duration));
             }
             [.., "throttled", "rate"] | [.., "network", _] | [.., "disk", "throughput"] => {
                 let rate = |bytes_per_s| human::bytes(bytes_per_s) + "/s";
                 let is_in_bytes = key.unit().is_none_or(|unit| unit.starts_with("bytes"));
-                return Quantity {
-                    title: key.key().to_owned(),
-                    values: formatted(&numbers.clone().filter(|_| is_in_bytes), rate),
-                    numbers,
-                };
+                return formatted(key.key().to_owned(), numbers, is_in_bytes.then_some(rate));
             }
             ["link", name, "latency", rest @ ..] => {
                 let kind = rest
@@ -78,16 +65,11 @@ impl Quantity {
             _ if key.unit() == Some("per_s") => format!("{} (per s)", key.key()),
             _ => key.key().to_owned(),
         };
-        let values = match key.unit() {
-            Some("ms") => formatted(&numbers, human::duration),
-            Some(_) => formatted(&numbers, human::count),
-            None => text(),
-        };
-        Quantity {
-            title,
-            values,
-            numbers,
-        }
+        let format = key.unit().map(|unit| match unit {
+            "ms" => human::duration,
+            _ => human::count,
+        });
+        formatted(title, numbers, format)
     }
 
     /// Returns the indexes of the values in ascending order. Values that are not numbers keep their order.

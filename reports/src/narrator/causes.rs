@@ -470,17 +470,18 @@ pub fn blocks_only_acks_all(reason: Option<Unavailability>) -> bool {
 
 /// Returns a clause in lower case.
 pub fn describe_outage(reason: Option<Unavailability>) -> String {
-    let Some(reason) = reason else {
-        return "records are late".to_owned();
+    let clause = match reason {
+        None => "records are late",
+        Some(Unavailability::NoLeader) => "no leader",
+        Some(Unavailability::LeaderStopped) => "the leader is not running",
+        Some(Unavailability::LeaderPaused) => "the leader is paused",
+        Some(Unavailability::LeaderCutOff) => "producers cannot reach the leader",
+        Some(Unavailability::LeaderNotReady) => "the new leader is not ready yet",
+        Some(Unavailability::LeaderSlow) => "the leader is slow",
+        Some(Unavailability::UnderMinIsr) => "the ISR is smaller than min.insync.replicas",
+        Some(Unavailability::WaitsForFollower(broker)) => {
+            &format!("the leader waits for broker {broker}")
+        }
     };
-    match reason {
-        Unavailability::NoLeader => "no leader".to_owned(),
-        Unavailability::LeaderStopped => "the leader is not running".to_owned(),
-        Unavailability::LeaderPaused => "the leader is paused".to_owned(),
-        Unavailability::LeaderCutOff => "producers cannot reach the leader".to_owned(),
-        Unavailability::LeaderNotReady => "the new leader is not ready yet".to_owned(),
-        Unavailability::LeaderSlow => "the leader is slow".to_owned(),
-        Unavailability::UnderMinIsr => "the ISR is smaller than min.insync.replicas".to_owned(),
-        Unavailability::WaitsForFollower(broker) => format!("the leader waits for broker {broker}"),
-    }
+    clause.to_owned()
 }

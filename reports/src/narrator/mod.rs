@@ -19,7 +19,7 @@ use itertools::Itertools;
 use step::Draft;
 pub use step::{Actor, Step, Tone, Weight};
 
-use crate::human::{counted, listed};
+use crate::human::{counted, joined, listed};
 use crate::run_log::RunDetails;
 
 const STEPS_MAX: usize = 1_000;
@@ -113,10 +113,7 @@ fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft
         if partitions.len() > 1 {
             draft.values.clear();
         }
-        draft.values = [listed(names.chain(others)), draft.values]
-            .iter()
-            .filter(|it| !it.is_empty())
-            .join(": ");
+        draft.values = joined(&listed(names.chain(others)), ": ", &draft.values);
         draft
     });
     named.collect()

@@ -111,11 +111,9 @@ fn describe_stall(cause: Cause) -> &'static str {
 
 impl<'a> Narrator<'a> {
     fn add(&mut self, at: SimTime, weight: Weight, text: String) -> &mut Draft<'a> {
-        let index = self.drafts.len();
         let mut draft = Draft::new(at, weight, text);
         draft.partition = self.partition;
-        self.drafts.push(draft);
-        &mut self.drafts[index]
+        self.drafts.push_mut(draft)
     }
 
     fn about(&mut self, partition: PartitionIndex) -> &mut Self {

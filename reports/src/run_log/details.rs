@@ -45,6 +45,11 @@ impl RunDetails {
     pub fn end_of_load(&self) -> &RunSummary {
         self.summary.at(ReadAt::EndOfLoad)
     }
+
+    /// Returns the time at which figures end.
+    pub(crate) fn end_ms(&self) -> f64 {
+        crate::human::ms(self.end_of_load().duration_ns)
+    }
 }
 
 /// The runs of one seed under each profile, with samples. A sweep and a search have none.

@@ -134,18 +134,15 @@ impl Impact {
         self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
         self.explained_ns = self.explained_ns.max(other.explained_ns);
         self.wait_ns = self.wait_ns.max(other.wait_ns);
-        other
-            .reasons
-            .iter()
-            .for_each(|reason| self.add_reason(reason.clone()));
-        other
-            .errors
-            .iter()
-            .for_each(|(name, count)| *self.errors.entry(name).or_default() += count);
-        other
-            .lost
-            .iter()
-            .for_each(|(cause, count)| *self.lost.entry(cause).or_default() += count);
+        for reason in &other.reasons {
+            self.add_reason(reason.clone());
+        }
+        for (name, count) in &other.errors {
+            *self.errors.entry(name).or_default() += count;
+        }
+        for (cause, count) in &other.lost {
+            *self.lost.entry(cause).or_default() += count;
+        }
         self.duplicated += other.duplicated;
         self.is_open |= other.is_open;
     }

@@ -306,10 +306,7 @@ fn describe_expectation(
     }) = wait
     {
         let longest = human::duration(human::ms(impact.wait_ns));
-        let reasons = match impact.reasons.iter().join(", ") {
-            reasons if reasons.is_empty() => reasons,
-            reasons => format!(" ({reasons})"),
-        };
+        let reasons = human::in_brackets("", impact.reasons.iter());
         ending += &format!(" Records for {partition} waited for up to {longest}{reasons}.");
     }
     (headline, ending)

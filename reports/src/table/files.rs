@@ -132,17 +132,15 @@ struct RunRows<'a> {
 impl Rows for RunRows<'_> {
     fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
         let table = Row::schema_name();
-        let index = self
-            .files
-            .iter()
-            .position(|it| it.0 == table)
-            .unwrap_or(self.files.len());
-        if index == self.files.len() {
-            let name = part_name(&table, self.cell.number, self.seed);
-            self.files
-                .push((table, CsvFile::create(self.parts.join(name))?));
-        }
-        self.files[index].1.push((&self.identity, row))
+        let (_, file) = match self.files.iter_mut().find(|it| it.0 == table) {
+            Some(open) => open,
+            None => {
+                let name = part_name(&table, self.cell.number, self.seed);
+                let file = CsvFile::create(self.parts.join(name))?;
+                self.files.push_mut((table, file))
+            }
+        };
+        file.push((&self.identity, row))
     }
 }
 

@@ -10,7 +10,7 @@ use itertools::Itertools;
 use super::NAMED_MAX;
 use crate::document::{self, Block, Item, Section};
 use crate::group::grouped;
-use crate::human::{capitalized, count, counted, listed};
+use crate::human::{capitalized, count, counted, joined, listed};
 use crate::wording::{clause, evidence};
 
 /// The maximum number of different results that are quoted for one check.
@@ -85,10 +85,7 @@ pub(crate) fn is_brief(results: &Results) -> bool {
 }
 
 pub(crate) fn section(has_title_in_text: bool, blocks: impl Iterator<Item = Block>) -> Section {
-    Section {
-        has_title_in_text,
-        ..Section::new("checks", "Checks", blocks)
-    }
+    Section::new("checks", "Checks", blocks).titled(has_title_in_text)
 }
 
 pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quote) -> Block {
@@ -213,12 +210,6 @@ fn untested_by_rules(results: &Results) -> Vec<String> {
         (!guarantees.is_empty()).then(|| format!("Not tested under {name}: {guarantees}."))
     });
     sentences.collect()
-}
-
-/// Omits the separator if a part is empty.
-pub(crate) fn joined(first: &str, separator: &str, second: &str) -> String {
-    let parts = [first, second].into_iter();
-    parts.filter(|it| !it.is_empty()).join(separator)
 }
 
 /// The [`Quote`] of simulated runs. It names one of several seeds.

@@ -22,7 +22,7 @@ const INTERVAL_COLUMNS_MAX: usize = 5;
 /// The maximum number of passing cells that a sentence names.
 const NAMED_MAX: usize = 4;
 
-pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
+pub(crate) fn section(grid: &Grid<'_>) -> Section {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
     let seeds = grid.results.plan.seeds.count;
     let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
@@ -81,10 +81,7 @@ pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
             down.unwrap_or_default()
         )),
     );
-    vec![Section {
-        has_title_in_text: false,
-        ..Section::new("grids", "Cells", blocks)
-    }]
+    Section::new("grids", "Cells", blocks).titled(false)
 }
 
 /// Shows which cells pass, and how close they came to a limit. A large grid names only its closest cell.

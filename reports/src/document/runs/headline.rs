@@ -1,7 +1,5 @@
 //! The headline: the worst check, and then the most serious harms with the values of the profiles.
 
-use std::fmt::Display;
-
 use isrlab_runner::{
     CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
     Statistic,
@@ -14,7 +12,7 @@ use super::{NAMED_MAX, checks, grids};
 use crate::document::Verdict;
 use crate::grid::Grid;
 use crate::group::grouped;
-use crate::human::{self, count, counted, listed};
+use crate::human::{self, count, counted, in_brackets, listed};
 use crate::wording;
 
 /// The number of clauses about checks and harms.
@@ -176,14 +174,6 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
     ))
 }
 
-/// Returns ` (PREFIXa, b)`, or an empty string without any part.
-fn in_brackets(prefix: &str, mut parts: impl Iterator<Item = impl Display>) -> String {
-    match parts.join(", ") {
-        text if text.is_empty() => text,
-        text => format!(" ({prefix}{text})"),
-    }
-}
-
 fn loss_causes(results: &Results) -> String {
     let checks = results.checks.iter().map(|total| &total.check);
     let losses =
@@ -281,11 +271,7 @@ fn harm_clause(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
                 || cell.metric(id).max() > Some(0.0)
                 || cells.iter().any(|it| it.cell == cell.cell)
         });
-        fill(
-            clause,
-            &comparison(grid.results, shown, id.into()),
-            is_maximum,
-        )
+        comparison(grid.results, clause, shown, id.into())
     } else {
         clause.to_owned() + &under(grid.results, cells)
     }
@@ -304,7 +290,6 @@ fn fill(clause: &str, value: &str, is_maximum: bool) -> String {
 /// Returns the first of [`FACTS`] that applies. If there is no other clause, a metric of an expectation in which the profiles differ will do.
 fn fact(results: &Results, harms: &[MetricId], is_alone: bool) -> Option<String> {
     let cells = &results.cells;
-    let is_maximum = results.plan.seeds.count > 1;
     let is_set = |metric| {
         cells
             .iter()
@@ -320,11 +305,7 @@ fn fact(results: &Results, harms: &[MetricId], is_alone: bool) -> Option<String>
         .filter(|fact| !is_implied(fact.0, harms))
         .find(|&(metric, other, _)| is_set(metric) && is_set(other) && in_every_run(metric))
     {
-        return Some(fill(
-            clause,
-            &comparison(results, cells.iter(), metric.into()),
-            is_maximum,
-        ));
+        return Some(comparison(results, clause, cells.iter(), metric.into()));
     }
     let differs = |&metric: &Statistic| {
         is_alone
@@ -334,16 +315,14 @@ fn fact(results: &Results, harms: &[MetricId], is_alone: bool) -> Option<String>
                 .all_equal()
     };
     let metric = results.plan.asked_metrics().into_iter().find(differs)?;
-    Some(fill(
-        &format!("the metric {} is {{}}", metric.name()),
-        &comparison(results, cells.iter(), metric),
-        is_maximum,
-    ))
+    let clause = format!("the metric {} is {{}}", metric.name());
+    Some(comparison(results, &clause, cells.iter(), metric))
 }
 
-/// Returns `7 s under kafka-2.4, 17.6 s under kafka-2.5`. Of many values it has the lowest and the highest.
+/// Fills `clause` with `7 s under kafka-2.4, 17.6 s under kafka-2.5`. Of many values it has the lowest and the highest.
 fn comparison<'a>(
     results: &Results,
+    clause: &str,
     cells: impl Iterator<Item = &'a CellResult>,
     metric: Statistic,
 ) -> String {
@@ -362,16 +341,14 @@ fn comparison<'a>(
     let groups = grouped(cells.map(|cell| (text(cell), cell)));
     let describe =
         |(text, cells): &(String, Vec<&CellResult>)| text.clone() + &under(results, cells);
-    match groups
-        .iter()
-        .minmax_by_key(|(_, cells)| max(cells[0]))
-        .into_option()
-    {
+    let extremes = groups.iter().minmax_by_key(|(_, cells)| max(cells[0]));
+    let values = match extremes.into_option() {
         Some((low, high)) if groups.len() > NAMED_MAX => {
             format!("{}, down to {}", describe(high), describe(low))
         }
         _ => groups.iter().map(describe).join(", "),
-    }
+    };
+    fill(clause, &values, results.plan.seeds.count > 1)
 }
 
 /// Returns a suffix such as ` under kafka-4.1`. It is empty for no profile and for all.

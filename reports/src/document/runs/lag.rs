@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::TaskState;
 use isrlab_sim::protocol::mirror::LagRule;
-use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReadAt, ReaderSummary};
+use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReaderSummary};
 use itertools::{Either, Itertools};
 
 use crate::document::{Block, Cell};
@@ -147,7 +147,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
             )
         }))
     }));
-    blocks.extend(details.notes(|run| match run.summary.at(ReadAt::EndOfLoad).lag.groups.refused {
+    blocks.extend(details.notes(|run| match run.end_of_load().lag.groups.refused {
         0 => vec![],
         records => vec![format!(
             "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms) or were lost",

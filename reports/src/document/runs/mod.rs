@@ -56,28 +56,28 @@ pub fn replay(
     folder: Option<&Folder>,
 ) -> Document {
     let grid = Grid::new(results);
-    let sections = vec![metrics(&grid, UNLABELLED_MAX)];
-    simulated(&grid, sections, details, figures, folder)
+    let first = metrics(&grid, UNLABELLED_MAX);
+    simulated(&grid, first, details, figures, folder)
 }
 
 /// Builds the document of `isrlab sweep`.
 pub fn sweep(results: &Results, figures: &[Figure], folder: Option<&Folder>) -> Document {
     let grid = Grid::new(results);
-    let sections = if results.plan.axes.is_empty() {
-        vec![metrics(&grid, usize::MAX)]
+    let first = if results.plan.axes.is_empty() {
+        metrics(&grid, usize::MAX)
     } else {
-        grids::sections(&grid)
+        grids::section(&grid)
     };
-    let mut document = simulated(&grid, sections, &Details::default(), figures, folder);
+    let mut document = simulated(&grid, first, &Details::default(), figures, folder);
     let remarks = &mut document.verdict.remarks;
     remarks.extend(grids::failure_rate(results));
     document
 }
 
-/// Builds a document about a written scenario. It starts with `sections`.
+/// Builds a document about a written scenario.
 fn simulated(
     grid: &Grid<'_>,
-    mut sections: Vec<Section>,
+    first: Section,
     details: &Details,
     figures: &[Figure],
     folder: Option<&Folder>,
@@ -97,7 +97,8 @@ fn simulated(
             "overview" => 1,
             _ => 0,
         });
-    sections.push(Section::new("figures", "Figures", figures.map(Block::from)));
+    let figures = Section::new("figures", "Figures", figures.map(Block::from));
+    let mut sections = vec![first, figures];
     let of_worst_seed = non_empty([
         Section::new("backlog", "Backlog", lag::backlogs(details)),
         Section::new("lag", "Reported lag", lag::accuracy(details)),
@@ -342,16 +343,8 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
-    parts
-        .into_iter()
-        .chain(rates)
-        .chain(coarse)
-        .chain(clients::differences(
-            cells
-                .iter()
-                .take(plan.profiles.len())
-                .map(|cell| &cell.spec),
-        ))
+    let specs = cells.iter().take(plan.profiles.len()).map(|it| &it.spec);
+    chain!(parts, rates, coarse, clients::differences(specs))
 }
 
 fn same_bytes() -> String {
@@ -439,14 +432,8 @@ impl Details {
             .map(|run| rows(run).len())
             .max()
             .filter(|&rows| rows > ROWS_MAX);
-        [table.build()]
-            .into_iter()
-            .chain(
-                most.map(|rows| {
-                    Block::Note(format!("These are the worst {ROWS_MAX} of {rows} rows."))
-                }),
-            )
-            .collect()
+        let note = most.map(|rows| format!("These are the worst {ROWS_MAX} of {rows} rows."));
+        chain!([table.build()], note.map(Block::Note)).collect()
     }
 
     /// Returns a note for each clause, with the profiles that have it.

@@ -89,7 +89,7 @@ fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
     let mut text = wording::evidence(&total.check);
     if total.seed.is_some() && results.plan.seeds.count > 1 {
         let share = format!("in {} of {} runs", total.runs, results.runs_finished);
-        text = checks::joined(&share, "; ", &text);
+        text = human::joined(&share, "; ", &text);
     }
     (text, String::new())
 }

@@ -233,9 +233,7 @@ fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
         Section::new(
             "findings",
             "Findings",
-            [table.build()]
-                .into_iter()
-                .chain(notes.into_iter().map(Block::Note)),
+            chain!([table.build()], notes.into_iter().map(Block::Note)),
         ),
         Section::new("coverage", "Coverage", coverage(results)),
         Section::new(
@@ -320,15 +318,9 @@ fn coverage(results: &Results) -> Vec<Block> {
     let reasons = named(results, AS_WRITTEN).map(|it| &it.check.evidence);
     let reasons = reasons.filter(|it| !it.is_empty()).unique();
     blocks.extend(reasons.map(|it| Block::Text(format!("Seeds ran as written, because {it}."))));
-    if file
-        .fuzz
-        .as_ref()
-        .is_none_or(|limits| limits.safe != Some(false))
-    {
-        let is_random = file
-            .fuzz
-            .as_ref()
-            .is_some_and(|it| it.random_cluster == Some(true));
+    let limits = file.fuzz.clone().unwrap_or_default();
+    if limits.safe != Some(false) {
+        let is_random = limits.random_cluster == Some(true);
         let floor = if results.plan.strict && !is_random {
             " (at least 2)"
         } else {

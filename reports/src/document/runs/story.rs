@@ -43,10 +43,7 @@ pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section
             [Block::items(items)],
         ));
     }
-    Section {
-        has_title_in_text: false,
-        ..Section::new("stories", "Stories", blocks)
-    }
+    Section::new("stories", "Stories", blocks).titled(false)
 }
 
 /// Returns whether the settings allow a violation, and no defect of Kafka causes it.

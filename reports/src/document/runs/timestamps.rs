@@ -42,23 +42,16 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
         let rows = all
             .sorted_by_key(|(_, stats)| Reverse(stats.records_rejected))
             .map(|((producer, id), stats)| {
-                let [accepted, rejected, overwritten, back] = [
-                    stats.records_accepted,
-                    stats.records_rejected,
-                    stats.records_overwritten,
-                    stats.records_back,
-                ]
-                .map(Cell::count);
                 let targets = run.spec.lag.copied_by(id).map(|(_, target)| target.0);
                 let topics = targets.chain([producer.topic]).unique();
                 let topic = topics.map(|it| &run.spec.topics[it].name).join(", ");
                 [
                     topic.into(),
                     (&producer.name).into(),
-                    accepted,
-                    rejected,
-                    overwritten,
-                    back,
+                    Cell::count(stats.records_accepted),
+                    Cell::count(stats.records_rejected),
+                    Cell::count(stats.records_overwritten),
+                    Cell::count(stats.records_back),
                     describe_sent(stats).into(),
                 ]
             });
