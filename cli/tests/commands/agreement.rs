@@ -53,17 +53,9 @@ fn scenarios() -> impl Strategy<Value = String> {
 
 /// The values of one column of a CSV file.
 fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
-    let mut reader = csv::Reader::from_path(lab.path(file)).unwrap();
-    let index = reader
-        .headers()
-        .unwrap()
-        .iter()
-        .position(|head| head == name)
-        .unwrap();
-    reader
-        .records()
-        .map(|row| row.unwrap()[index].parse().unwrap_or(0.0))
-        .collect()
+    let rows = lab.rows(file).into_iter();
+    assert!(lab.read(file).contains(name), "no {name} in {file}");
+    rows.map(|row| row[name].parse().unwrap_or(0.0)).collect()
 }
 
 proptest! {

@@ -1,7 +1,11 @@
 //! The four tickets, and each command once. The tests in `integration` cover the options and errors.
 
-#[allow(dead_code, reason = "the integration tests use the rest")]
-#[path = "integration/common.rs"]
+#![allow(dead_code, reason = "the integration tests use the other helpers")]
+
+mod agreement;
+#[path = "../integration/cases.rs"]
+mod cases;
+#[path = "../integration/common.rs"]
 mod common;
 
 use common::{Lab, SMALL};
@@ -22,7 +26,7 @@ fn each_command_runs() {
     lab.write("small.toml", SMALL);
     lab.write("failing.toml", format!("{SMALL}{failing}"));
     lab.write("module.wasm", "");
-    let log = include_str!("../../reports/tests/logs/cases/rejoin-by-metadata.log");
+    let log = include_str!("../../../reports/tests/logs/cases/rejoin-by-metadata.log");
     lab.write("server.log", log);
     for (line, wanted) in [
         ("init", "mine.toml"),

@@ -1,5 +1,6 @@
 //! Each test has a folder and a command of its own.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -64,6 +65,12 @@ impl Lab {
 
     pub(crate) fn json(&self, name: &str) -> Value {
         serde_json::from_str(&self.read(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    }
+
+    /// Returns the rows of a CSV file, each by the names of the columns.
+    pub(crate) fn rows(&self, name: &str) -> Vec<BTreeMap<String, String>> {
+        let reader = csv::Reader::from_path(self.path(name)).expect(name);
+        reader.into_deserialize().map(Result::unwrap).collect()
     }
 
     pub(crate) fn bytes(&self, name: &str) -> Vec<u8> {

@@ -1,6 +1,5 @@
 //! The library gives the results of the command, and clear errors.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use isrlab::event::{Event, Interest, NoObserver, Observer, SimDuration, SimTime};
@@ -27,8 +26,7 @@ fn assert_same(results: &Results, command: &str) {
     let got = lab.run_line(&format!("{command} --format json --out out"));
     let got = got.code(results.outcome.exit_code() as i32);
     assert_eq!(got.json()["checks"], json!(results.checks));
-    let mut table = csv::Reader::from_path(lab.path("out/summary.csv")).unwrap();
-    let rows: Vec<BTreeMap<String, String>> = table.deserialize().map(Result::unwrap).collect();
+    let rows = lab.rows("out/summary.csv");
     assert_eq!(rows.len(), results.runs.len());
     for (row, run) in rows.iter().zip(&results.runs) {
         assert_eq!(row["profile"], run.profile);

@@ -173,11 +173,8 @@ fn lag_and_membership_are_right_around_an_unclean_election() {
     "#;
     lab.write("s.toml", scenario);
     lab.run_line("isrlab replay s.toml --out o").code(0);
-    let rows = |file| -> Vec<std::collections::HashMap<String, String>> {
-        let reader = csv::Reader::from_path(lab.path(file)).unwrap();
-        reader.into_deserialize().map(Result::unwrap).collect()
-    };
-    let (summary, timeline) = (rows("o/summary.csv").remove(0), rows("o/timeline.csv"));
+    let summary = lab.rows("o/summary.csv").remove(0);
+    let timeline = lab.rows("o/timeline.csv");
     assert_eq!(
         [&summary["isr_stayed_out"], &summary["records_lost"]],
         ["0", "250"]

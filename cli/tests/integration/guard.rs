@@ -156,7 +156,7 @@ fn every_case_can_be_traced() {
         for profile in scenario.profiles() {
             let (path, profile) = (path.to_str().unwrap(), profile.name());
             Lab::new()
-                .run(&["trace", path, "--to", "3s", "--profile", &profile])
+                .run(&["trace", path, "--to", "3s", "--profile", profile])
                 .code(0);
         }
     }

@@ -31,10 +31,7 @@ fn a_removal_at_the_last_instant_is_no_staying_out() {
 fn a_removed_leader_was_not_behind() {
     let lab = lab();
     run_in(&lab, "replay zone-cut.toml --out o");
-    let mut changes = csv::Reader::from_path(lab.path("o/isr_changes.csv")).unwrap();
-    let rows = changes
-        .deserialize::<std::collections::HashMap<String, String>>()
-        .map(Result::unwrap);
+    let rows = lab.rows("o/isr_changes.csv").into_iter();
     let times = rows
         .filter(|row| row["change"] == "shrink")
         .map(|row| row["since_caught_up_ms"].parse().unwrap_or(0));

@@ -1,7 +1,5 @@
 //! Lags come from the logs, whoever fetches and however often the run is sampled.
 
-use std::collections::HashMap;
-
 use crate::cases::{lab, metrics, run, run_in};
 
 fn metric(arguments: &str, name: &str) -> f64 {
@@ -34,10 +32,7 @@ fn followers_do_not_lag_behind_a_leader_that_lost_its_log() {
     lab.run_line(
         "isrlab replay broker-killed --profile kafka-4.4 --set fault.killed.kind=disk-loss --out o",
     );
-    let reader = csv::Reader::from_path(lab.path("o/timeline.csv")).unwrap();
-    let rows = reader
-        .into_deserialize::<HashMap<String, String>>()
-        .map(Result::unwrap);
+    let rows = lab.rows("o/timeline.csv").into_iter();
     let complete =
         Vec::from_iter(rows.filter(|it| it["leo"] == "1500" && it["replica_leo"] == "1500"));
     assert!(complete.len() > 10);
@@ -117,15 +112,9 @@ fn the_backlog_is_that_of_all_twelve_partitions() {
         "{out}"
     );
     // The mirror's records have no wait, so after 60 s there is none.
-    let overview = lab.read("run/overview.csv");
-    let mut rows = overview.lines().map(|it| Vec::from_iter(it.split(',')));
-    let column = rows
-        .next()
-        .unwrap()
-        .iter()
-        .position(|&it| it == "produce_wait_mean_ms")
-        .unwrap();
-    let waits = Vec::from_iter(rows.filter_map(|row| row[column].parse::<f64>().ok()));
+    let rows = lab.rows("run/overview.csv").into_iter();
+    let waits =
+        Vec::from_iter(rows.filter_map(|row| row["produce_wait_mean_ms"].parse::<f64>().ok()));
     assert!(
         waits.len() == 120 && waits.iter().all(|ms| (7.0..7.5).contains(ms)),
         "{waits:?}"

@@ -1,6 +1,5 @@
 //! Tests of the `isrlab` command.
 
-mod agreement;
 mod cases;
 mod check;
 mod check_cluster;

@@ -1,6 +1,5 @@
 //! Repeating an interrupted command continues it, and gives the bytes of an uninterrupted one.
 
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -97,7 +96,7 @@ fn replays_and_sweeps_continue_after_a_signal() {
     for line in [REPLAY, SWEEP] {
         let (lab, whole) = (lab(), uninterrupted(line));
         interrupt(&lab, line, "-INT", "out").code(3);
-        assert_continues(&lab, line, rows(&lab, "summary").len(), &whole);
+        assert_continues(&lab, line, lab.rows("out/summary.csv").len(), &whole);
         interrupt(&lab, line, "-KILL", "out");
         assert_continues(&lab, line, saved_parts(&lab), &whole);
     }
@@ -187,7 +186,7 @@ fn a_changed_scenario_needs_force_only_in_a_chosen_unfinished_folder() {
         run(&lab, line).code(0);
         run(&lab, &format!("{chosen} {force}")).code(0);
         assert!(
-            rows(&lab, "summary")
+            lab.rows("out/summary.csv")
                 .iter()
                 .all(|row| row["duration_ms"].parse() == Ok(duration_ms))
         );
@@ -229,16 +228,11 @@ fn a_worker_needs_no_files_and_returns_the_local_part() {
         .out_is(&(local + "\n"));
 }
 
-fn rows(lab: &Lab, table: &str) -> Vec<BTreeMap<String, String>> {
-    let mut reader = csv::Reader::from_path(lab.path(&format!("out/{table}.csv"))).unwrap();
-    reader.deserialize().map(Result::unwrap).collect()
-}
-
 #[test]
 fn the_statistics_of_a_cell_are_those_of_its_runs() {
     let (lab, _) = uninterrupted(SWEEP);
-    let (runs, mut varying) = (rows(&lab, "summary"), 0);
-    for cell in rows(&lab, "cells") {
+    let (runs, mut varying) = (lab.rows("out/summary.csv"), 0);
+    for cell in lab.rows("out/cells.csv") {
         let assert_close = |name: &str, wanted: f64| {
             let error = (cell[name].parse::<f64>().unwrap() - wanted).abs();
             assert!(

@@ -1,23 +1,16 @@
 //! Tables, figures and sentences agree with runs that settle and with timers that move.
 
-use std::collections::HashMap;
-
 use crate::cases::{lab, metrics, run_in};
 use crate::common::Lab;
 
 /// Broker 1 is down from 10 s to 70 s. Broker 2, which then leads pay-0, loses power at 30 s.
 const CASE: &str = "second-broker-dies.toml";
 
-fn rows(lab: &Lab, file: &str) -> Vec<HashMap<String, String>> {
-    let reader = csv::Reader::from_path(lab.path(file)).unwrap();
-    reader.into_deserialize().map(Result::unwrap).collect()
-}
-
 #[test]
 fn the_row_of_settling_counts_outages() {
     let lab = lab();
     run_in(&lab, &format!("replay {CASE} --duration 35s --out o"));
-    let last = rows(&lab, "o/overview.csv").pop().unwrap();
+    let last = lab.rows("o/overview.csv").pop().unwrap();
     assert_eq!(last["time_ms"], "35000.000000");
     assert_eq!(last["unavailable_partitions"], "2");
 }
@@ -33,7 +26,7 @@ fn a_stopped_follower_does_not_catch_up_when_its_leader_loses_power() {
     )
     .code(0);
     let lags = Vec::from_iter(
-        rows(&lab, "o/timeline.csv")
+        lab.rows("o/timeline.csv")
             .iter()
             .filter(|it| it["topic"] == "pay" && it["partition"] == "0" && it["replica"] == "1")
             .map(|it| it["lag_messages"].parse::<i64>().unwrap())
@@ -59,7 +52,7 @@ fn an_outage_without_an_end_is_marked() {
 fn a_slow_follower_is_named() {
     let lab = Lab::new();
     run_in(&lab, "replay kafka-19996 --profile kafka-4.4 --out o");
-    let reasons = &rows(&lab, "o/incidents.csv")[0]["reasons"];
+    let reasons = &lab.rows("o/incidents.csv")[0]["reasons"];
     assert!(reasons.contains("follower 2 fell behind"), "{reasons}");
 }
 

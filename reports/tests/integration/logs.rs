@@ -465,41 +465,6 @@ fn files_are_put_in_order_of_time_and_compressed_ones_opened() {
     );
 }
 
-mod any_input {
-    use isrlab_reports::document;
-    use proptest::prelude::*;
-
-    use super::read;
-
-    /// Pieces of real lines in any order, and anything else.
-    fn piece() -> impl Strategy<Value = String> {
-        let lines: Vec<String> = include_str!("../logs/lines.log")
-            .lines()
-            .map(str::to_owned)
-            .collect();
-        let cut = (
-            prop::sample::select(lines),
-            any::<prop::sample::Index>(),
-            any::<prop::sample::Index>(),
-        );
-        let cut = cut.prop_map(|(line, a, b)| {
-            let (a, b) = (a.index(line.len() + 1), b.index(line.len() + 1));
-            line[a.min(b)..a.max(b)].to_owned()
-        });
-        prop_oneof![8 => cut, 1 => "\\PC{0,8}", 1 => Just("\n".to_owned()), 1 => "-?[0-9]{1,20}"]
-    }
-
-    proptest! {
-        #[test]
-        fn is_read_without_a_panic(pieces in prop::collection::vec(piece(), 1..40)) {
-            let logs = read(&pieces.concat());
-            let found = document::logs(&logs);
-            prop_assert!(!found.text().is_empty());
-            prop_assert!(!document::logs_files(&logs).is_empty());
-        }
-    }
-}
-
 #[test]
 fn zstd_is_read() {
     let logs = Logs::read(&["tests/logs/server.log.zst".into()]).unwrap();

@@ -1,14 +1,15 @@
 //! Broker failures: their settings and faults, and expectations about leaders.
 
 use isrlab_scenarios::Status::{Held, Violated};
-use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
+use isrlab_scenarios::{Scenario, Verdict};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::controller::ControllerRules;
 use isrlab_sim::spec::{
     BrokerFault, BrokerRef, Effect, FailoverCause, FaultSpec, Impairment, LinkSet, LinkSpec, Node,
     Stop, Target,
 };
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::evaluate;
 
 const KILLED: &str = r#"title = "T"
 duration = "40s"
@@ -52,11 +53,7 @@ fn verdict(text: &str) -> Verdict {
 fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let profile = profile.map_or(scenario.profiles()[0].clone(), |name| name.parse().unwrap());
-    let mut cluster = Simulation::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
-    let mut observer = ExpectationObserver::new(&scenario, &profile);
-    let run = cluster.run(&RunOptions::default(), &mut observer, &mut |_| true);
-    let (_, summary) = run.unwrap_or_else(|violation| panic!("{violation}"));
-    scenario.evaluate(&profile, &observer, &summary).remove(0)
+    evaluate(&scenario, &profile, 1).1.remove(0)
 }
 
 #[test]

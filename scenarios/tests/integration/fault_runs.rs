@@ -4,7 +4,8 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, IsrAuthor, Observer};
 use isrlab_sim::summary::RunSummary;
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::simulate;
 
 /// Three of four brokers have a replica. Its producer sends with `acks=all`.
 const CLUSTER: &str = r#"title = "T"
@@ -82,12 +83,6 @@ pub(crate) fn run_text(version: &str, text: &str) -> Run {
         brokers: vec![None; spec.faults.len()],
         ..Run::default()
     };
-    let result =
-        Simulation::new(&spec, 1)
-            .unwrap()
-            .run(&RunOptions::default(), &mut run, &mut |_| true);
-    run.summary = result
-        .unwrap_or_else(|failure| panic!("{failure}: {version} {text}"))
-        .1;
+    run.summary = simulate(&spec, 1, &mut run);
     run
 }

@@ -5,7 +5,8 @@ use isrlab_sim::event::Evaluation::{self, Held, Violated};
 use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_sim::properties::Property::{self, *};
 use isrlab_sim::summary::RunSummary;
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::{simulate, spec};
 
 /// A record arrives every 10 ms, and a fetch has a round trip of 40 ms. So no fetch starts at the log end.
 const BUSY: &str = r#"title = "A busy partition"
@@ -19,13 +20,7 @@ link.follower.latency = "20ms"
 
 fn run(profile: &str, keys: &str) -> RunSummary {
     let text = format!("{BUSY}compare = '{profile}'\n{keys}");
-    let scenario = Scenario::parse(&text, "busy").unwrap_or_else(|error| panic!("{error}"));
-    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-    let mut simulation = Simulation::new(&spec, 1).unwrap();
-    simulation
-        .run(&RunOptions::default(), &mut NoObserver, &mut |_| true)
-        .unwrap()
-        .1
+    simulate(&spec(&text), 1, &mut NoObserver)
 }
 
 fn fault(keys: &str) -> String {

@@ -6,18 +6,12 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, NoObserver, Observer};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::RunSummary;
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::simulate;
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
-    let spec = scenario
-        .cluster_spec(&scenario.profiles()[0])
-        .unwrap_or_else(|error| panic!("{error}"));
-    let mut cluster = Simulation::new(&spec, 1).unwrap_or_else(|error| panic!("{error}"));
-    let options = RunOptions::default();
-    cluster
-        .run(&options, observer, &mut |_| true)
-        .unwrap_or_else(|violation| panic!("{violation}"))
-        .1
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+    simulate(&spec, 1, observer)
 }
 
 /// A library scenario with one text replaced by another.

@@ -3,9 +3,9 @@
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, RecordEvent};
-use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{Metric, RunSummary};
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::{simulate, spec};
 
 /// The time, the partition and the number of the records that the application sent.
 #[derive(Default)]
@@ -55,15 +55,10 @@ fn text(producer: &str, rest: &str) -> String {
     )
 }
 
-fn spec(text: &str) -> ClusterSpec {
-    let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
-}
-
 fn run(text: &str) -> (Sent, RunSummary) {
-    let (mut sent, simulation) = (Sent::default(), Simulation::new(&spec(text), 1));
-    let result = (simulation.unwrap()).run(&RunOptions::default(), &mut sent, &mut |_| true);
-    (sent, result.unwrap().1)
+    let mut sent = Sent::default();
+    let summary = simulate(&spec(text), 1, &mut sent);
+    (sent, summary)
 }
 
 fn refusal(text: &str) -> String {

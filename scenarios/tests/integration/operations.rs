@@ -8,9 +8,9 @@ use isrlab_sim::event::{BrokerChangeKind, Change, Event, Observer};
 use isrlab_sim::history::Recovery;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{Forecast, RunSummary};
-use isrlab_sim::{RunOptions, Simulation};
 
 use crate::fault_runs::{refusal, run, run_text, text};
+use crate::outcome::simulate;
 
 /// Nine brokers in three racks. Rack `a` has the brokers 1, 4 and 7.
 const ZONES: &str = "title = 'T'
@@ -61,12 +61,9 @@ impl Observer for Timeline {
 }
 
 fn observe(text: &str) -> (Timeline, RunSummary) {
-    let (mut simulation, mut timeline) = (
-        Simulation::new(&spec(text), 1).unwrap(),
-        Timeline::default(),
-    );
-    let result = simulation.run(&RunOptions::default(), &mut timeline, &mut |_| true);
-    (timeline, result.unwrap().1)
+    let mut timeline = Timeline::default();
+    let summary = simulate(&spec(text), 1, &mut timeline);
+    (timeline, summary)
 }
 
 fn assignments(

@@ -1,35 +1,54 @@
 //! Runs scenarios and collects the expectations that do not hold.
 
 use isrlab_scenarios::Status::Held;
-use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::event::NoObserver;
+use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
+use isrlab_sim::event::{NoObserver, Observer};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunOptions, Simulation};
 
+/// Returns the cluster of a valid scenario under its first profile.
+pub(crate) fn spec(text: &str) -> ClusterSpec {
+    let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
+    scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
+}
+
+pub(crate) fn simulate(spec: &ClusterSpec, seed: u64, observer: &mut dyn Observer) -> RunSummary {
+    let mut simulation = Simulation::new(spec, seed).unwrap();
+    let result = simulation.run(&RunOptions::default(), observer, &mut |_| true);
+    result.expect(spec.profile.name()).1
+}
+
+/// Runs a scenario with its own sampling, and returns a verdict for each expectation that applies.
+pub(crate) fn evaluate(
+    scenario: &Scenario,
+    profile: &Profile,
+    seed: u64,
+) -> (RunSummary, Vec<Verdict>) {
+    let mut simulation = Simulation::new(&scenario.cluster_spec(profile).unwrap(), seed).unwrap();
+    let mut observer = ExpectationObserver::new(scenario, profile);
+    let sample_every = Some(scenario.sample_every());
+    let result = simulation.run(&RunOptions { sample_every }, &mut observer, &mut |_| true);
+    let (_, summary) = result.expect(scenario.name());
+    let verdicts = scenario.evaluate(profile, &observer, &summary);
+    (summary, verdicts)
+}
+
 /// Runs a scenario that must not violate a guarantee.
 pub(crate) fn safe_run(scenario: &Scenario, profile: &Profile, seed: u64) -> RunSummary {
-    let mut simulation = Simulation::new(&scenario.cluster_spec(profile).unwrap(), seed).unwrap();
-    let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-    let summary = result.unwrap().1;
+    let summary = simulate(
+        &scenario.cluster_spec(profile).unwrap(),
+        seed,
+        &mut NoObserver,
+    );
     assert_eq!(summary.history.forbidden().next(), None);
     summary
 }
 
 /// Expectations that do not hold, or whose premise does not; empty if there are none.
 pub(crate) fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> String {
-    let spec = scenario
-        .cluster_spec(profile)
-        .unwrap_or_else(|error| panic!("{error}"));
-    let mut cluster = Simulation::new(&spec, seed).unwrap_or_else(|error| panic!("{error}"));
-    let mut observer = ExpectationObserver::new(scenario, profile);
-    let options = RunOptions {
-        sample_every: Some(scenario.sample_every()),
-    };
-    let (_, summary) = cluster
-        .run(&options, &mut observer, &mut |_| true)
-        .unwrap_or_else(|violation| panic!("{}: {violation}", scenario.name()));
-    let verdicts = scenario.evaluate(profile, &observer, &summary);
+    let (summary, verdicts) = evaluate(scenario, profile, seed);
     assert!(
         !verdicts.is_empty(),
         "{} expects nothing under {}",

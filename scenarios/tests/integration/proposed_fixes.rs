@@ -2,7 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::event::NoObserver;
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::simulate;
 
 /// Returns the cause of each violation under the scenario's last profile.
 fn causes(text: &str) -> Vec<&'static str> {
@@ -10,10 +11,7 @@ fn causes(text: &str) -> Vec<&'static str> {
     let spec = scenario
         .cluster_spec(scenario.profiles().last().unwrap())
         .unwrap();
-    let mut simulation = Simulation::new(&spec, scenario.seed()).unwrap();
-    let run = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-    let (_, summary) = run.unwrap();
-    summary
+    simulate(&spec, scenario.seed(), &mut NoObserver)
         .history
         .forbidden()
         .map(|violation| violation.cause.name())

@@ -1,11 +1,12 @@
 //! The keys that replay an exact sequence: recorded fetches, inline arrivals, earlier leader terms,
 //! and the state at a time.
 
+use isrlab_scenarios::Scenario;
 use isrlab_scenarios::Status::Held;
-use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{Arrivals, PartitionStart};
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::evaluate;
 
 const TEXT: &str = r#"title = "T"
 duration = "10ms"
@@ -63,17 +64,7 @@ holds = "hw == 5 && leo(1) == 8 && leo(2) == 8 && offset(1) == 8 && offset(2) ==
 
 fn verdicts(text: &str) -> Vec<(bool, String)> {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.profiles()[0].clone();
-    let spec = scenario.cluster_spec(&profile).unwrap();
-    let mut observer = ExpectationObserver::new(&scenario, &profile);
-    let options = RunOptions {
-        sample_every: Some(scenario.sample_every()),
-    };
-    let (_, summary) = Simulation::new(&spec, 1)
-        .unwrap()
-        .run(&options, &mut observer, &mut |_| true)
-        .unwrap();
-    let verdicts = scenario.evaluate(&profile, &observer, &summary);
+    let (_, verdicts) = evaluate(&scenario, &scenario.profiles()[0], 1);
     verdicts
         .into_iter()
         .map(|verdict| (verdict.status == Held, verdict.evidence))

@@ -5,7 +5,8 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, LagParts, NoObserver, Observer};
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
 use isrlab_sim::summary::{LagSummary, Outlook, ReadAt};
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::{simulate, spec};
 
 /// One batch of this many records at 100 ms.
 fn batch(records: u32) -> String {
@@ -65,9 +66,8 @@ impl Samples {
         let scenario = parse(profile, producer, group).unwrap_or_else(|error| panic!("{error}"));
         let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let mut samples = Samples::default();
-        let mut simulation = Simulation::new(&spec, 1).unwrap();
-        let result = simulation.run(&RunOptions::default(), &mut samples, &mut |_| true);
-        let lag = result.unwrap().1.at(ReadAt::EndOfLoad).lag.clone();
+        let summary = simulate(&spec, 1, &mut samples);
+        let lag = summary.at(ReadAt::EndOfLoad).lag.clone();
         samples.acknowledged = lag.groups.acknowledged;
         samples.dropped = lag.readers["g"].dropped();
         samples.acquired.dedup();
@@ -279,11 +279,8 @@ fn acknowledged(profile: &str, (partitions, filled): (u32, u32), group: &str) ->
 }
 
 fn lag_of(text: &str) -> LagSummary {
-    let scenario = Scenario::parse(text, "share.toml").unwrap_or_else(|error| panic!("{error}"));
-    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-    let mut simulation = Simulation::new(&spec, 1).unwrap();
-    let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-    result.unwrap().1.at(ReadAt::EndOfLoad).lag.clone()
+    let summary = simulate(&spec(text), 1, &mut NoObserver);
+    summary.at(ReadAt::EndOfLoad).lag.clone()
 }
 
 #[test]

@@ -8,7 +8,8 @@ use isrlab_sim::event::{
 use isrlab_sim::history::Recovery;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::{ReadAt, RunSummary};
-use isrlab_sim::{RunOptions, Simulation};
+
+use crate::outcome::simulate;
 
 const IDLE: &str = "arrivals.rate = '1/s', arrivals.until = '1ms'";
 const LOSES_DISK: &str = "kind = 'disk-loss', restart.after = '1s'";
@@ -70,10 +71,8 @@ fn text(topic: &str, producer: &str, rest: &str) -> String {
 
 fn run_under(profile: &Profile, text: &str) -> Run {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let mut simulation = Simulation::new(&scenario.cluster_spec(profile).unwrap(), 1).unwrap();
     let mut run = Run::default();
-    let result = simulation.run(&RunOptions::default(), &mut run, &mut |_| true);
-    (_, run.summary) = result.unwrap_or_else(|failure| panic!("{}: {failure}", profile.name()));
+    run.summary = simulate(&scenario.cluster_spec(profile).unwrap(), 1, &mut run);
     run
 }
 

@@ -10,7 +10,6 @@ use isrlab_sim::event::{
 };
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::{MetricId, RunSummary};
-use isrlab_sim::{RunOptions, Simulation};
 
 use crate::cases::{load, set};
 
@@ -425,13 +424,7 @@ fn another_duration_keeps_the_sample_of_an_expectation() {
 }
 
 fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
-    let profile = &scenario.profiles()[0];
-    let mut cluster = Simulation::new(&scenario.cluster_spec(profile).unwrap(), 1).unwrap();
-    let mut observer = ExpectationObserver::new(scenario, profile);
-    let options = RunOptions { sample_every: None };
-    let (_, summary) = cluster.run(&options, &mut observer, &mut |_| true).unwrap();
-    let verdicts = scenario.evaluate(profile, &observer, &summary);
-    (summary, verdicts)
+    crate::outcome::evaluate(scenario, &scenario.profiles()[0], 1)
 }
 
 #[test]
