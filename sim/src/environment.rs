@@ -5,9 +5,6 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
-use crate::event::reader::{
-    MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
-};
 use crate::event::{Event, Observer};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Envelope, MessageId, Network, Peer};
@@ -20,9 +17,9 @@ use crate::protocol::node::{
     Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal, Timer,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
-use crate::summary::{ProducerCount, TimestampStats};
+use crate::summary::TimestampStats;
 use crate::timestamps::Timestamps;
-use crate::view::{LatestLeader, View};
+use crate::view::LatestLeader;
 
 /// The event queue, the network, the machines and the monitor.
 #[derive(Clone)]
@@ -58,59 +55,6 @@ impl Environment {
             environment: self,
             zookeeper: None,
             observer,
-        }
-    }
-
-    /// Returns read access to the brokers and their environment.
-    pub(crate) fn view<'a>(
-        &'a self,
-        config: &'a Config,
-        arena: &'a node::Arena,
-        brokers: &'a [node::Broker],
-    ) -> View<'a> {
-        View {
-            config,
-            history: &arena.records.history,
-            brokers,
-            machines: &self.machines,
-            network: &self.network,
-            leaders: &self.leaders,
-        }
-    }
-
-    #[inline]
-    pub(crate) fn emit_mirror(
-        &mut self,
-        id: ReaderPartition,
-        event: MirrorEvent,
-        state: MirrorView<'_>,
-        observer: &mut dyn Observer,
-    ) {
-        self.monitor
-            .on_mirror_event(id, event, state, self.scheduler.now(), observer);
-    }
-
-    pub(crate) fn emit_share(
-        &mut self,
-        id: ReaderPartition,
-        event: SharePartitionEvent,
-        state: ShareView<'_>,
-        observer: &mut dyn Observer,
-    ) {
-        self.monitor
-            .on_share_event(id, event, state, self.scheduler.now(), observer);
-    }
-
-    #[inline(always)]
-    pub(crate) fn count(&mut self, count: ProducerCount) {
-        self.monitor.stats.count(count, self.scheduler.now());
-    }
-
-    /// Emits an event that only a trace of messages needs.
-    #[inline]
-    pub(crate) fn trace(&self, event: Event<'_>, observer: &mut dyn Observer) {
-        if self.monitor.interest.messages {
-            observer.emit(self.scheduler.now(), event);
         }
     }
 
@@ -176,11 +120,8 @@ impl Environment {
     }
 
     fn notify(&mut self, connection: ConnectionId, message: Message) {
-        self.notifications.push_back(Envelope {
-            connection,
-            is_request: true,
-            message,
-        });
+        self.notifications
+            .push_back(Envelope::request(connection, message));
     }
 
     /// Closes the connection of a fetcher. The leader is notified immediately, and the follower
@@ -201,11 +142,7 @@ impl Environment {
         self.notify(connection, message.clone());
         if notifies_client {
             self.send(
-                Envelope {
-                    connection,
-                    is_request: false,
-                    message,
-                },
+                Envelope::response(connection, message),
                 self.scheduler.now(),
                 observer,
             );
@@ -274,15 +211,12 @@ impl NodeEffects<'_> {
         } else {
             BrokerId(0)
         };
-        monitor.on_event(
-            event,
-            broker,
-            &mut Reporter {
-                config: self.config,
-                now,
-                observer: self.observer,
-            },
-        );
+        let out = &mut Reporter {
+            config: self.config,
+            now,
+            observer: self.observer,
+        };
+        monitor.on_event(event, broker, out);
         match (*event, timestamps) {
             (NodeEvent::Process(broker, BrokerChangeKind::Stopped), _) => {
                 self.environment.on_stopped(broker, self.observer)
@@ -332,7 +266,7 @@ impl NodeEffects<'_> {
                 );
             }
             (NodeEvent::Appended { replica, batch, .. }, Some(timestamps)) => {
-                timestamps.appended(batch, replica, now, monitor, self.observer);
+                timestamps.appended(batch, replica, monitor, out);
             }
             _ => {}
         }
@@ -358,26 +292,15 @@ impl NodeEffects<'_> {
 impl Effects for NodeEffects<'_> {
     fn request(&mut self, connection: ConnectionId, message: Message) {
         self.environment.send(
-            Envelope {
-                connection,
-                is_request: true,
-                message,
-            },
+            Envelope::request(connection, message),
             self.now(),
             self.observer,
         );
     }
 
     fn respond(&mut self, connection: ConnectionId, message: Message, at: SimTime) {
-        self.environment.send(
-            Envelope {
-                connection,
-                is_request: false,
-                message,
-            },
-            at,
-            self.observer,
-        );
+        self.environment
+            .send(Envelope::response(connection, message), at, self.observer);
     }
 
     fn notify(&mut self, connection: ConnectionId, message: Message) {
@@ -483,6 +406,11 @@ impl Effects for NodeEffects<'_> {
         else {
             return Ok(None);
         };
-        timestamps.check(batch, base, broker, now, monitor, self.observer)
+        let out = &mut Reporter {
+            config: self.config,
+            now,
+            observer: self.observer,
+        };
+        timestamps.check(batch, base, broker, monitor, out)
     }
 }

@@ -6,7 +6,7 @@ use crate::hardware::machine::Machine;
 use crate::hardware::network::Network;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, Host, Replica};
-use crate::protocol::{History, LogOffsets, Offset, ReplicaSlot, TermId};
+use crate::protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, TermId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
 /// when it stops, so its state alone cannot tell.
@@ -92,6 +92,11 @@ impl<'a> View<'a> {
         latest
             .final_log
             .unwrap_or_else(|| self.replica(partition, latest.slot).into())
+    }
+
+    /// Returns what a leader knows about one of its followers.
+    pub(crate) fn follower(&self, leader: Host, slot: ReplicaSlot) -> FollowerState {
+        self.brokers[leader.broker.index()].follower(leader.replica, slot, self.config)
     }
 
     /// Whether a replica acts as the leader, and its broker handles requests.

@@ -4,13 +4,15 @@
 //! A plain consumer needs nothing here, because it is a node of the protocol.
 
 mod arrivals;
+mod context;
 mod mirror;
 pub(crate) mod producer;
 mod share;
 mod timer_queue;
 
+pub(crate) use context::ClientContext;
 pub(crate) use mirror::{MirrorClients, MirrorTask};
-pub(crate) use share::{ShareContext, ShareGroup};
+pub(crate) use share::ShareGroup;
 
 use crate::engine::SimDuration;
 

@@ -4,10 +4,10 @@
 
 use std::ops::Range;
 
+use super::ClientContext;
 use super::arrivals::ArrivalSchedule;
 use crate::engine::{self, SimTime, Streams};
-use crate::environment::Environment;
-use crate::event::{Batch, Event, Evidence, Observer, RecordEvent, Stream};
+use crate::event::{Batch, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::client::{
@@ -16,7 +16,7 @@ use crate::protocol::client::{
 };
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
-    Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
+    Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
 use crate::protocol::{Acks, ProduceError};
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
@@ -34,7 +34,7 @@ pub(crate) struct Producer {
     sticky: Option<Box<Sticky>>,
     /// The number of records in the next arrival.
     next_records: u32,
-    client: client::Producer,
+    pub client: client::Producer,
     sockets: Sockets,
 }
 
@@ -62,12 +62,8 @@ struct Sockets {
 }
 
 impl Sockets {
-    fn effects<'a, 'b>(&'a mut self, cx: &'a mut ProducerContext<'b>) -> ClientEffects<'a, 'b> {
-        ClientEffects {
-            sockets: self,
-            now: cx.environment.scheduler.now(),
-            cx,
-        }
+    fn effects<'a, 'b>(&'a mut self, cx: &'a mut ClientContext<'b>) -> ClientEffects<'a, 'b> {
+        ClientEffects { sockets: self, cx }
     }
 }
 
@@ -78,13 +74,6 @@ pub(crate) struct Callback {
     /// The numbers of its records in their [`Stream`].
     pub records: Range<u64>,
     pub error: Option<ProduceError>,
-}
-
-/// The parts of the cluster that a producer's handlers use.
-pub(crate) struct ProducerContext<'a> {
-    pub environment: &'a mut Environment,
-    pub arena: &'a mut Arena,
-    pub observer: &'a mut dyn Observer,
 }
 
 impl Producer {
@@ -142,27 +131,16 @@ impl Producer {
         }
     }
 
-    /// The number of its batches, and of the series of arrivals that wait for memory.
-    pub(crate) fn backlog(&self) -> usize {
-        self.client.backlog()
-    }
-
-    pub(crate) fn set_metadata(&mut self, version: u32) {
-        self.client.set_metadata(version);
-    }
-
     #[inline(always)]
-    fn schedule_arrival(&mut self, cx: &mut ProducerContext<'_>) {
+    fn schedule_arrival(&mut self, cx: &mut ClientContext<'_>) {
         if let Some(arrival) = self.arrivals.next() {
             self.next_records = arrival.records.unwrap_or(self.records_per_arrival);
-            cx.environment
-                .scheduler
-                .schedule(arrival.at, Scheduled::Arrival(self.sockets.producer));
+            cx.schedule(arrival.at, Scheduled::Arrival(self.sockets.producer));
         }
     }
 
     /// Schedules its first arrival and its first metadata refresh.
-    pub(crate) fn start(&mut self, refresh: FirstRefresh, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn start(&mut self, refresh: FirstRefresh, cx: &mut ClientContext<'_>) {
         self.schedule_arrival(cx);
         self.client.start(refresh, &mut self.sockets.effects(cx));
     }
@@ -178,16 +156,20 @@ impl Producer {
         partition
     }
 
-    pub(crate) fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn on_arrival(&mut self, cx: &mut ClientContext<'_>) {
         let mut remaining = self.next_records;
         while remaining > 0 {
             let (partition, records) = match &mut self.sticky {
                 Some(sticky) => {
                     let records = (remaining, self.record_bytes);
                     let below = |n| sticky.random.below(n);
-                    sticky
-                        .partitioner
-                        .assign(&self.client, records, now, &cx.arena.metadata, below)
+                    sticky.partitioner.assign(
+                        &self.client,
+                        records,
+                        cx.now,
+                        &cx.arena.metadata,
+                        below,
+                    )
                 }
                 None => (self.take_turn(), remaining),
             };
@@ -205,16 +187,12 @@ impl Producer {
     }
 
     /// Passes records to the client, unless it has just refused earlier ones.
-    pub(crate) fn send(&mut self, to: u32, records: u32, size: u32, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn send(&mut self, to: u32, records: u32, size: u32, cx: &mut ClientContext<'_>) {
         let latest = self.sockets.callbacks.iter().flatten().next_back();
         if records > 0 && latest.is_none_or(|it| it.error.is_none()) {
             self.client
                 .append(to, records, size, &mut self.sockets.effects(cx));
         }
-    }
-
-    pub(crate) fn is_blocked(&self) -> bool {
-        self.client.is_blocked()
     }
 
     pub(crate) fn take_callbacks(&mut self) -> Vec<Callback> {
@@ -226,21 +204,12 @@ impl Producer {
     }
 
     /// Fails all records without an outcome, and drops their callbacks.
-    pub(crate) fn abort(&mut self, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn abort(&mut self, cx: &mut ClientContext<'_>) {
         self.client.abort(&mut self.sockets.effects(cx));
         self.take_callbacks();
     }
 
-    pub(crate) fn records_accepted(&self, partition: u32) -> u64 {
-        self.client.records_accepted(partition)
-    }
-
-    pub(crate) fn on_timer(
-        &mut self,
-        broker: BrokerId,
-        timer: Timer,
-        cx: &mut ProducerContext<'_>,
-    ) {
+    pub(crate) fn on_timer(&mut self, broker: BrokerId, timer: Timer, cx: &mut ClientContext<'_>) {
         self.client
             .on_timer(timer, broker.index(), &mut self.sockets.effects(cx));
     }
@@ -250,7 +219,7 @@ impl Producer {
         &mut self,
         broker: BrokerId,
         message: Message,
-        cx: &mut ProducerContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         if self.sockets.generations[broker] != message.generation {
             return;
@@ -277,8 +246,7 @@ impl Producer {
 /// The effects of a producer's client.
 struct ClientEffects<'a, 'b> {
     sockets: &'a mut Sockets,
-    now: SimTime,
-    cx: &'a mut ProducerContext<'b>,
+    cx: &'a mut ClientContext<'b>,
 }
 
 impl ClientEffects<'_, '_> {
@@ -349,19 +317,15 @@ impl ClientEffects<'_, '_> {
     }
 
     #[inline(always)]
-    fn emit(&mut self, event: impl Into<Event<'static>>) {
-        self.cx.observer.emit(self.now, event);
-    }
-
-    #[inline(always)]
     fn count(&mut self, count: ProducerCount) {
-        self.cx.environment.count(count);
+        self.cx
+            .report(|monitor, out| monitor.stats.count(count, out.now));
     }
 }
 
 impl ProducerEffects for ClientEffects<'_, '_> {
     fn now(&self) -> SimTime {
-        self.now
+        self.cx.now
     }
 
     fn send<'a>(
@@ -383,13 +347,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         });
         self.cx
             .environment
-            .send(self.envelope(broker, body), self.now, self.cx.observer);
+            .send(self.envelope(broker, body), self.cx.now, self.cx.observer);
     }
 
     fn connect(&mut self, broker: usize) {
         self.cx.environment.send(
             self.envelope(broker, Body::Connect),
-            self.now,
+            self.cx.now,
             self.cx.observer,
         );
     }
@@ -401,7 +365,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
-        self.cx.environment.scheduler.schedule(
+        self.cx.schedule(
             at,
             Scheduled::ProducerTimer(self.sockets.producer, BrokerId(broker as u16), timer),
         );
@@ -412,7 +376,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn awaited_connection(&mut self, partition: u32, since: SimTime) {
-        if self.now - since >= self.sockets.outage_threshold {
+        if self.cx.now - since >= self.sockets.outage_threshold {
             self.end_wait(partition, WaitEnd::SlowConnect);
         }
     }
@@ -423,7 +387,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn leader_epoch_fell(&mut self, partition: u32) {
         let stream = self.stream(partition);
-        self.emit(Evidence::LeaderEpochFell { stream });
+        self.cx.emit(Evidence::LeaderEpochFell { stream });
     }
 
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {
@@ -433,11 +397,11 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         } else {
             RecordEvent::Sent { stream, records }
         };
-        self.emit(event);
+        self.cx.emit(event);
     }
 
     fn blocked(&mut self, partition: u32, records: u32) {
-        self.emit(RecordEvent::Blocked {
+        self.cx.emit(RecordEvent::Blocked {
             stream: self.stream(partition),
             records,
         });
@@ -450,7 +414,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.call_back(batch, None);
         self.count(ProducerCount::Acknowledged(batch.records));
-        self.emit(RecordEvent::Acknowledged {
+        self.cx.emit(RecordEvent::Acknowledged {
             retries: batch.attempts,
             batch: self.records(batch),
         });
@@ -465,11 +429,11 @@ impl ProducerEffects for ClientEffects<'_, '_> {
             error,
             ProduceError::RequestTimedOut | ProduceError::NetworkException
         );
-        self.emit(RecordEvent::AttemptFailed {
+        self.cx.emit(RecordEvent::AttemptFailed {
             batch: self.records(batch),
             is_uncertain,
             error: Some(error),
-            age_ns: (self.now - batch.created).as_nanos(),
+            age_ns: (self.cx.now - batch.created).as_nanos(),
         });
     }
 
@@ -479,17 +443,17 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
         let batch = self.records(batch);
-        self.emit(Evidence::Renumbered { batch });
+        self.cx.emit(Evidence::Renumbered { batch });
     }
 
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.call_back(batch, Some(error));
         self.count_failure();
-        self.emit(RecordEvent::Failed {
+        self.cx.emit(RecordEvent::Failed {
             batch: self.records(batch),
             is_uncertain: batch.expired_in_flight,
             error: Some(error),
-            age_ns: (self.now - batch.created).as_nanos(),
+            age_ns: (self.cx.now - batch.created).as_nanos(),
         });
     }
 
@@ -509,7 +473,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         }
         self.count(ProducerCount::Created);
         self.count_failure();
-        self.emit(RecordEvent::Refused {
+        self.cx.emit(RecordEvent::Refused {
             stream: self.stream(partition),
             records,
         });

@@ -174,15 +174,14 @@ impl Monitor {
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
         let config = &view.config.partitions[partition];
-        let broker = &view.brokers[leader.broker.index()];
         let clock = clock_ms(now);
-        let state = broker.replica(leader.replica).state();
+        let state = view.replica_on(leader).state();
         let lag_max = view.config.leader.lag.time_max;
-        let settings = broker.replica(leader.replica).settings(view.config);
+        let settings = view.replica_on(leader).settings(view.config);
         let awaited_slots = state.awaited(&settings, clock);
         let awaited = state.follower_slots().filter_map(|slot| {
             let id = config.hosts[slot].broker;
-            let follower_state = broker.follower(leader.replica, slot, view.config);
+            let follower_state = view.follower(leader, slot);
             // A restarted broker can fetch before it serves requests.
             let cannot_fetch = view.machines[id.index()].is_paused()
                 || !view.brokers[id.index()].is_serving()
@@ -199,9 +198,7 @@ impl Monitor {
                     .backoff_until()
                     .filter(|&at| now < at)?
             };
-            let after = |wait: TimeMs| {
-                SimTime::from_millis(now.as_millis() + wait.as_millis().max(0) as u64)
-            };
+            let after = |wait: TimeMs| SimTime::from_millis(now.as_millis()) + wait.to_duration();
             let ends = if state.isr().contains(slot) {
                 SimTime::MAX
             } else if !awaited_slots.contains(slot) {
@@ -262,12 +259,8 @@ impl Monitor {
         let missing_replicas = record
             .replication_factor
             .saturating_sub(record.isr.len() as u32) as u8;
-        let is_running = |slot: usize| {
-            let host = view.config.partitions[partition].hosts[slot];
-            !view.machines[host.broker.index()].is_paused()
-                && view.brokers[host.broker.index()].is_serving()
-                && view.replica_on(host).state().is_leading()
-        };
+        let is_running =
+            |slot: usize| view.serves_as_leader(view.config.partitions[partition].hosts[slot]);
         let (adding, removing) = (record.adding, record.removing);
         let outside_isr = record.replicas.without(record.isr);
         let status = Status {

@@ -223,8 +223,7 @@ impl Reading<'_> {
         let Some((host, replica)) = self.leader else {
             return Interval::UNKNOWN;
         };
-        let broker = &self.view.brokers[host.broker.index()];
-        let follower = broker.follower(host.replica, self.slot, self.view.config);
+        let follower = self.view.follower(host, self.slot);
         let bounds = self.growing(follower.caught_up_age(clock_ms(self.now)).as_millis());
         let is_idle = replica.state().isr().contains(self.slot)
             && follower.log_end_offset == replica.log().log_end_offset;
@@ -487,7 +486,7 @@ struct Watch {
     watches_fetches: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct InvariantChecker {
     checks: Vec<Check>,
     /// The [`group`]s of all checks.
@@ -497,7 +496,7 @@ pub(super) struct InvariantChecker {
     watches: Vec<Watch>,
     touched: Vec<PartitionIndex>,
     /// Each partition that is due at some time.
-    queue: BTreeSet<(SimTime, u32)>,
+    queue: BTreeSet<(SimTime, PartitionIndex)>,
     /// By partition.
     has_producers: Vec<bool>,
     /// The partitions with [`Watch::watches_fetches`].
@@ -540,11 +539,8 @@ impl InvariantChecker {
             groups,
             faults: faults.collect(),
             watches: vec![watch; partitions],
-            touched: Vec::new(),
-            queue: BTreeSet::new(),
             has_producers,
-            watching: Vec::new(),
-            fetches: 0,
+            ..Self::default()
         });
         checker.touch_all(Reason::Start);
         Some(checker)
@@ -606,8 +602,8 @@ impl InvariantChecker {
         watch.touched = 0;
         watch.reason = Reason::Time;
         if watch.due != before.due {
-            self.queue.remove(&(before.due, partition.0));
-            self.queue.insert((watch.due, partition.0));
+            self.queue.remove(&(before.due, partition));
+            self.queue.insert((watch.due, partition));
         }
         if watch.watches_fetches && !before.watches_fetches {
             self.watching.push(partition);
@@ -771,7 +767,6 @@ impl Monitor {
             |it: &mut Box<InvariantChecker>| it.queue.first().is_some_and(|it| it.0 < time);
         while let Some(mut checker) = self.invariants.take_if(has_work) {
             if let Some((due, partition)) = checker.queue.pop_first() {
-                let partition = PartitionIndex(partition);
                 checker.watches[partition].due = SimTime::MAX;
                 checker.evaluate(self, view, partition, due, true);
             }

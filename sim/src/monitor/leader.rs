@@ -113,13 +113,7 @@ impl Monitor {
             if state.log().high_watermark < state.log().log_end_offset {
                 record.behind_since[slot] = record.behind_since[slot].min(now);
             }
-            self.record(
-                partition,
-                Property::OneLeaderPerEpoch,
-                !is_shared,
-                now,
-                out.observer,
-            );
+            self.record(partition, Property::OneLeaderPerEpoch, !is_shared, out);
         } else {
             record.end_stall(slot, now, &mut self.stats);
             record.has_resigned |= record.latest == slot;

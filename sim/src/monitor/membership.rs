@@ -271,15 +271,9 @@ impl Monitor {
         if offset < high_watermark && clock_ms(out.now) - passed_at > out.config.leader.lag.time_max
         {
             let violated = Evaluation::Violated(membership.cause.unwrap_or(Cause::Unknown));
-            self.record(partition, Property::G1, violated, out.now, out.observer);
+            self.record(partition, Property::G1, violated, out);
         } else {
-            self.record(
-                partition,
-                Property::G1,
-                Evaluation::Held,
-                out.now,
-                out.observer,
-            );
+            self.record(partition, Property::G1, Evaluation::Held, out);
         }
     }
 
@@ -329,13 +323,7 @@ impl Monitor {
             } else {
                 Evaluation::Violated(Cause::Unknown)
             };
-            self.record(
-                partition,
-                Property::StaysInIsr,
-                evaluation,
-                out.now,
-                out.observer,
-            );
+            self.record(partition, Property::StaysInIsr, evaluation, out);
         }
     }
 }

@@ -56,7 +56,21 @@ pub(crate) struct Reporter<'a> {
 
 impl Reporter<'_> {
     #[inline(always)]
-    fn emit<'a>(&mut self, event: impl Into<Event<'a>>) {
+    fn judge<'a>(
+        &'a mut self,
+        reported: &'a mut Evaluations,
+        partition: PartitionIndex,
+    ) -> Judge<'a> {
+        Judge {
+            reported,
+            partition,
+            now: self.now,
+            observer: self.observer,
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn emit<'a>(&mut self, event: impl Into<Event<'a>>) {
         self.observer.emit(self.now, event);
     }
 
@@ -206,17 +220,10 @@ impl Monitor {
         partition: PartitionIndex,
         property: Property,
         evaluation: impl Into<Evaluation>,
-        now: SimTime,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
-        let reported = &mut self.reported;
-        let mut judge = Judge {
-            reported,
-            partition,
-            now,
-            observer,
-        };
-        judge.record(property, evaluation.into());
+        out.judge(&mut self.reported, partition)
+            .record(property, evaluation.into());
     }
 
     fn ids_of(&self, config: &Config, partition: PartitionIndex, slots: ReplicaSet) -> BrokerIds {
@@ -446,7 +453,7 @@ impl Monitor {
             } => self.on_violated(partition, property, known_cause, out),
             NodeEvent::Held(partition, properties) => {
                 for property in properties.iter() {
-                    self.record(partition, property, Evaluation::Held, out.now, out.observer);
+                    self.record(partition, property, Evaluation::Held, out);
                 }
             }
             NodeEvent::IsrProposed(partition, slots) => {
@@ -498,13 +505,7 @@ impl Monitor {
         self.partitions[partition]
             .membership
             .on_violation(property, cause);
-        self.record(
-            partition,
-            property,
-            Evaluation::Violated(cause),
-            out.now,
-            out.observer,
-        );
+        self.record(partition, property, Evaluation::Violated(cause), out);
     }
 
     /// Records a message that is sent at `now` and will arrive at `arrives`, if that is known yet.
@@ -544,12 +545,12 @@ impl Monitor {
 
     #[cold]
     fn report_changes(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
+        let out = &mut Reporter {
+            config: view.config,
+            now,
+            observer,
+        };
         if !(self.changed_partitions.is_empty() && self.changed_brokers.is_empty()) {
-            let out = &mut Reporter {
-                config: view.config,
-                now,
-                observer,
-            };
             for &id in &self.changed_brokers {
                 let broker = &view.brokers[id.index()];
                 if !std::mem::replace(&mut self.is_serving[id], broker.is_serving())
@@ -573,9 +574,7 @@ impl Monitor {
             }
             for update in std::mem::take(&mut self.isr_updates) {
                 let (leader, log) = view.latest_leader(update.partition);
-                let follower_state = |slot| {
-                    view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config)
-                };
+                let follower_state = |slot| view.follower(leader, slot);
                 self.report_isr_change(update, log, follower_state, out);
             }
             if self.interest.divergence {
@@ -589,7 +588,7 @@ impl Monitor {
             self.update_availability(view, out);
         }
         while let Some(partition) = self.changed_states.pop() {
-            self.report_states(view, partition, now, observer);
+            self.report_states(view, partition, out);
         }
     }
 

@@ -406,11 +406,7 @@ impl Monitor {
                     let replica_log = view.replica(partition, slot).log();
                     let leads = slot == record.latest;
                     let is_assigned = record.replicas.contains(slot);
-                    let follower = view.brokers[leader.broker.index()].follower(
-                        leader.replica,
-                        slot,
-                        view.config,
-                    );
+                    let follower = view.follower(leader, slot);
                     let diverged = self.diverged(view, partition, slot);
                     ReplicaSample {
                         broker: self.id_of(view.config, partition, slot).broker,

@@ -128,13 +128,7 @@ impl Monitor {
     #[inline]
     fn judge_retry(&mut self, batch: &ProduceBatch, holds: bool, out: &mut Reporter<'_>) {
         if self.retries.is_duplicate(batch) {
-            self.record(
-                batch.partition,
-                Property::RetryIsRecognised,
-                holds,
-                out.now,
-                out.observer,
-            );
+            self.record(batch.partition, Property::RetryIsRecognised, holds, out);
         }
     }
 }

@@ -3,9 +3,8 @@
 //!
 //! It uses only the times of appends and the offsets of fetches, not the leader's caught-up times.
 
-use super::Monitor;
+use super::{Monitor, Reporter};
 use crate::engine::SimTime;
-use crate::event::{Evaluation, Observer};
 use crate::properties::{Property, Subject};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
@@ -117,12 +116,7 @@ impl Monitor {
     }
 
     /// Checks that the broker has removed those followers, or has asked the controller to.
-    pub(crate) fn after_isr_check(
-        &mut self,
-        broker: &Broker,
-        now: SimTime,
-        observer: &mut dyn Observer,
-    ) {
+    pub(crate) fn after_isr_check(&mut self, broker: &Broker, out: &mut Reporter<'_>) {
         let blocked = broker
             .waits_for_zookeeper()
             .then_some("not promised while ZooKeeper blocks the leader");
@@ -134,11 +128,9 @@ impl Monitor {
                 continue;
             }
             let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
-            let evaluation = match progress.excuse.or(blocked) {
-                Some(reason) if !kept.is_empty() => Evaluation::NotPromised(reason),
-                _ => kept.is_empty().into(),
-            };
-            self.record(partition, Property::LeavesInTime, evaluation, now, observer);
+            let excuse = progress.excuse.or(blocked);
+            let mut judge = out.judge(&mut self.reported, partition);
+            judge.check(Property::LeavesInTime, kept.is_empty(), excuse);
         }
     }
 }

@@ -4,7 +4,7 @@ use smallvec::SmallVec;
 
 use super::{Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{AbstractState, Change, Condition, Event, Observer};
+use crate::event::{AbstractState, Change, Condition, Event};
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{NodeEvent, REPLICAS_MAX};
@@ -103,8 +103,7 @@ impl Monitor {
         &mut self,
         view: &View<'_>,
         partition: PartitionIndex,
-        now: SimTime,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
         let (leader_host, _) = view.latest_leader(partition);
         let leader = view.replica_on(leader_host);
@@ -114,15 +113,18 @@ impl Monitor {
             leader.state().is_leading() && leader.leader_epoch() == record.leader_epoch;
         let leaders_isr = leader.state().isr();
         let proposal = leader.state().proposed_isr().unwrap_or(leaders_isr);
-        let proposed_at = record.proposed_at.or(Some(now));
+        let proposed_at = record.proposed_at.or(Some(out.now));
         record.proposed_at = proposed_at.filter(|_| is_leading && proposal != leaders_isr);
-        let has_slow_proposal = record.proposed_at.is_some_and(|at| now - at > DELAY_MIN);
+        let has_slow_proposal = record
+            .proposed_at
+            .is_some_and(|at| out.now - at > DELAY_MIN);
         let record = &self.partitions[partition];
         let is_current = leader.partition_epoch() == record.partition_epoch;
         let received = view.brokers[leader_host.broker.index()].metadata_version();
         let (changed_at, changed_offset) = record.last_change;
-        let has_late_metadata =
-            is_leading && Offset::from(received) < changed_offset && now - changed_at > DELAY_MIN;
+        let has_late_metadata = is_leading
+            && Offset::from(received) < changed_offset
+            && out.now - changed_at > DELAY_MIN;
         let hosts = view.config.partitions[partition].hosts.iter().enumerate();
         let states = hosts.map(|(slot, &host)| {
             let (replica, broker) = (view.replica_on(host), host.broker);
@@ -186,12 +188,9 @@ impl Monitor {
             ])
         });
         let states: SmallVec<[AbstractState; REPLICAS_MAX]> = states.collect();
-        observer.emit(
-            now,
-            Event::States {
-                partition,
-                replicas: &states,
-            },
-        );
+        out.emit(Event::States {
+            partition,
+            replicas: &states,
+        });
     }
 }

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 pub(crate) use self::mirror::MirrorTimestamps;
 use self::mirror::Timestamp;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{BatchOutcome, Event, Observer, Stream, TimestampCheck};
-use crate::monitor::Monitor;
+use crate::event::{BatchOutcome, Event, Stream, TimestampCheck};
+use crate::monitor::{Monitor, Reporter};
 use crate::properties::Property;
 use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -76,7 +76,7 @@ impl PartitionTimestamps {
 }
 
 /// The timestamp state of a cluster. It exists only if a topic has a timestamp policy.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Timestamps {
     /// By topic.
     policies: Vec<Option<TimestampPolicy>>,
@@ -128,10 +128,7 @@ impl Timestamps {
                     .copies()
                     .map(|(from, to)| (to, MirrorTimestamps::new(from, spec)))
                     .collect(),
-                sent: Vec::new(),
-                created: Vec::new(),
-                added: Vec::new(),
-                accepted: None,
+                ..Self::default()
             })
         })
     }
@@ -157,9 +154,9 @@ impl Timestamps {
             records,
             created,
             first_record,
+            partition,
             ..
         } = *batch;
-        let partition = batch.partition;
         let mirror = self.mirrors.get(&Stream {
             producer,
             partition,
@@ -210,16 +207,15 @@ impl Timestamps {
         request: &ProduceBatch,
         base: Offset,
         broker: BrokerId,
-        now: SimTime,
         monitor: &mut Monitor,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) -> Result<Option<LargestTimestamp>, ProduceError> {
         let (index, producer) = (request.partition, request.producer);
         let topic = self.partitions[index].topic;
         let Some(policy) = self.policies[topic] else {
             return Ok(None);
         };
-        let clock = self.broker_clocks[broker].read_ms(now);
+        let clock = self.broker_clocks[broker].read_ms(out.now);
         self.write_records(request);
         let (_, compression) = self.producers[producer as usize];
         let batch = SentBatch::new(compression, &self.sent);
@@ -236,7 +232,7 @@ impl Timestamps {
         let checked = append.check();
         for (properties, holds) in [(checked.held, true), (checked.violated, false)] {
             for property in properties.iter() {
-                monitor.record(request.partition, property, holds, now, observer);
+                monitor.record(request.partition, property, holds, out);
             }
         }
         match result {
@@ -249,7 +245,7 @@ impl Timestamps {
                 let largest = self.added.iter().map(|it| it.timestamp).max();
                 let correct = match policy.timestamp_type {
                     _ if largest == Some(NO_TIMESTAMP) => largest,
-                    TimestampType::LogAppendTime => Some(clock_ms(now)),
+                    TimestampType::LogAppendTime => Some(clock_ms(out.now)),
                     TimestampType::CreateTime => self.created.iter().max().copied(),
                 };
                 Ok(largest
@@ -266,14 +262,7 @@ impl Timestamps {
                 monitor
                     .stats
                     .add_timestamps(topic, Some(request.producer), &stats);
-                self.report(
-                    request,
-                    &policy,
-                    clock,
-                    BatchOutcome::Rejected(&error),
-                    now,
-                    observer,
-                );
+                self.report(request, &policy, clock, BatchOutcome::Rejected(&error), out);
                 Err(error.produce_error())
             }
         }
@@ -285,13 +274,11 @@ impl Timestamps {
         &mut self,
         request: &ProduceBatch,
         leader: &Replica,
-        now: SimTime,
         monitor: &mut Monitor,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
         let index = request.partition;
-        let mut record =
-            |it, holds: bool| monitor.record(request.partition, it, holds, now, observer);
+        let mut record = |it, holds: bool| monitor.record(request.partition, it, holds, out);
         let Some(Accepted {
             stored,
             policy,
@@ -363,14 +350,7 @@ impl Timestamps {
         monitor
             .stats
             .add_timestamps(times.topic, Some(request.producer), &stats);
-        self.report(
-            request,
-            policy,
-            *clock,
-            BatchOutcome::Appended(stored),
-            now,
-            observer,
-        );
+        self.report(request, policy, *clock, BatchOutcome::Appended(stored), out);
     }
 
     fn report(
@@ -379,21 +359,17 @@ impl Timestamps {
         policy: &TimestampPolicy,
         broker_clock: TimeMs,
         outcome: BatchOutcome<'_>,
-        at: SimTime,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
         let (_, compression) = self.producers[request.producer as usize];
-        observer.emit(
-            at,
-            Event::Timestamps(TimestampCheck {
-                partition: request.partition,
-                policy,
-                broker_clock,
-                created: &self.created,
-                batch: SentBatch::new(compression, &self.sent),
-                outcome,
-            }),
-        );
+        out.emit(Event::Timestamps(TimestampCheck {
+            partition: request.partition,
+            policy,
+            broker_clock,
+            created: &self.created,
+            batch: SentBatch::new(compression, &self.sent),
+            outcome,
+        }));
     }
 }
 

@@ -1,8 +1,9 @@
 //! Builds a cluster in a steady state from its specification.
 
 use super::fault::Fault;
+use super::route::context;
 use super::{Cluster, view};
-use crate::clients::producer::{Producer, ProducerContext};
+use crate::clients::producer::Producer;
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::environment::Environment;
@@ -229,14 +230,7 @@ impl Cluster {
         }
         for (producer, own) in self.producers.iter_mut().zip(&spec.producers) {
             let refresh = spec.first_refresh(streams, &own.name, own.settings.metadata_max_age);
-            producer.start(
-                refresh,
-                &mut ProducerContext {
-                    environment: &mut self.environment,
-                    arena: &mut self.arena,
-                    observer,
-                },
-            );
+            producer.start(refresh, &mut context!(self, observer));
         }
         for (id, consumer_spec) in (0..).zip(&spec.consumers) {
             let partitions: Vec<_> = match spec.lag.task_of_consumer(id) {
@@ -263,10 +257,7 @@ impl Cluster {
             };
             let max_age = consumer_spec.client.consumer.metadata_max_age;
             let refresh = spec.first_refresh(streams, &consumer_spec.name, max_age);
-            let effects = self
-                .environment
-                .effects(NodeId::Consumer(id), &self.config, observer);
-            let consumer = effects.call(&mut self.arena, |cx| {
+            let consumer = context!(self, observer).call(NodeId::Consumer(id), |cx| {
                 Consumer::new(id, link, consumer_spec.client, pace, &logs, refresh, cx)
             });
             self.consumers

@@ -473,7 +473,7 @@ impl Cluster {
             MetadataRefresh => {
                 let version = self.brokers[id].metadata_version();
                 for producer in &mut self.producers {
-                    producer.set_metadata(version);
+                    producer.client.set_metadata(version);
                 }
                 !self.producers.is_empty()
             }
@@ -648,9 +648,8 @@ impl Cluster {
 
     /// Returns the leader in the controller's metadata, if it would handle an operator's request.
     fn serving_leader(&self, partition: PartitionIndex) -> Option<Host> {
-        let leader = self.controller.state().partition(partition)?.leader?;
-        self.host_on(leader, partition)
-            .filter(|&it| view!(self).serves_as_leader(it))
+        self.acting_leader(partition)
+            .filter(|it| self.is_responsive(it.broker))
     }
 
     fn is_responsive(&self, id: BrokerId) -> bool {
@@ -737,11 +736,7 @@ impl Cluster {
             .then(|| self.controller.push_metadata(id, &self.config))
             .flatten()
         {
-            let envelope = Envelope {
-                connection: ConnectionId::to_controller(id),
-                is_request: false,
-                message,
-            };
+            let envelope = Envelope::response(ConnectionId::to_controller(id), message);
             self.deliver_directly(envelope, observer);
         }
         self.controller(observer, |node, cx| node.administer(cx, |_| true));

@@ -3,7 +3,6 @@
 use super::{Cluster, view};
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimDuration;
-use crate::event::reader::ReaderPartition;
 use crate::event::{LagSample, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::{Monitor, Readers};
@@ -109,25 +108,19 @@ impl Cluster {
         let monitor = &mut self.environment.monitor;
         for (reader, spec) in self.spec.lag.share_groups.iter().enumerate() {
             let group = &self.share_groups[reader];
-            samples.extend(
-                (0..self.spec.topics[spec.topic].partitions.len()).map(|index| {
-                    let id = ReaderPartition { reader, index };
-                    monitor.sample_share(view, id, &spec.name, group.view(index), now)
-                }),
-            );
+            for (index, record) in monitor.share_group(reader).iter().enumerate() {
+                samples.push(record.sample(view, &spec.name, group.view(index), now));
+            }
             report(monitor, &samples, group.cycle(now), observer);
             samples.clear();
         }
         for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
             let tasks = &self.mirrors[self.spec.lag.tasks_of(reader)];
             for rule in 0..LagRule::ALL.len() {
-                samples.extend((0..spec.partitions.len()).map(|index| {
-                    let (id, state) = (
-                        ReaderPartition { reader, index },
-                        MirrorTask::sample(tasks, index),
-                    );
-                    monitor.sample_mirror(view, id, &spec.name, state, rule, now)
-                }));
+                for (index, record) in monitor.mirror(reader).iter().enumerate() {
+                    let state = MirrorTask::sample(tasks, index);
+                    samples.push(record.sample(view, &spec.name, state, rule, now));
+                }
                 report(monitor, &samples, tasks[0].cycle, observer);
                 samples.clear();
             }

@@ -157,10 +157,7 @@ impl Cluster {
             Scheduled::Deliver(message) => self.receive(message, observer),
             Scheduled::Timer(node, timer) => self.fire_timer(node, timer, observer),
             Scheduled::Transfer => self.environment.advance_transfers(),
-            Scheduled::Arrival(id) => {
-                let now = self.now();
-                self.producer(id, observer, |producer, cx| producer.on_arrival(now, cx))
-            }
+            Scheduled::Arrival(id) => self.producer(id, observer, Producer::on_arrival),
             Scheduled::ProducerTimer(id, broker, timer) => {
                 self.producer(id, observer, |producer, cx| {
                     producer.on_timer(broker, timer, cx)

@@ -3,13 +3,28 @@
 use std::ops::Range;
 
 use super::Cluster;
-use crate::clients::producer::{Producer, ProducerContext};
-use crate::clients::{MirrorClients, MirrorTask, ShareContext, ShareGroup};
+use crate::clients::producer::Producer;
+use crate::clients::{ClientContext, MirrorClients, MirrorTask, ShareGroup};
 use crate::event::{Event, Observer};
 use crate::hardware::network::{Envelope, Link, MessageId, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, Broker, Consumer, Context, ControllerNode, Timer};
+
+/// Borrows the fields of a [`ClientContext`], so that the clients stay mutable.
+macro_rules! context {
+    ($cluster:expr, $observer:expr) => {
+        $crate::clients::ClientContext {
+            now: $cluster.environment.scheduler.now(),
+            config: &$cluster.config,
+            brokers: &$cluster.brokers,
+            arena: &mut $cluster.arena,
+            environment: &mut $cluster.environment,
+            observer: $observer,
+        }
+    };
+}
+pub(super) use context;
 
 impl Cluster {
     /// Delivers a message that has crossed the network, unless it was lost.
@@ -177,9 +192,8 @@ impl Cluster {
         let must_remove = monitor.before_isr_check(replicas, &self.config, now);
         self.broker(id, observer, |broker, cx| broker.check_isrs(indices, cx));
         if must_remove {
-            self.environment
-                .monitor
-                .after_isr_check(&self.brokers[id], now, observer);
+            context!(self, observer)
+                .report(|monitor, out| monitor.after_isr_check(&self.brokers[id], out));
         }
     }
 
@@ -203,9 +217,7 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
     ) -> T {
-        self.environment
-            .effects(NodeId::Controller, &self.config, observer)
-            .call(&mut self.arena, |cx| handler(&mut self.controller, cx))
+        context!(self, observer).call(NodeId::Controller, |cx| handler(&mut self.controller, cx))
     }
 
     pub(super) fn consumer<T>(
@@ -214,11 +226,9 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Consumer, &mut Context<'_>) -> T,
     ) -> T {
-        self.environment
-            .effects(NodeId::Consumer(id), &self.config, observer)
-            .call(&mut self.arena, |cx| {
-                handler(&mut self.consumers[id as usize], cx)
-            })
+        context!(self, observer).call(NodeId::Consumer(id), |cx| {
+            handler(&mut self.consumers[id as usize], cx)
+        })
     }
 
     #[inline(always)]
@@ -226,15 +236,10 @@ impl Cluster {
         &mut self,
         id: u32,
         observer: &mut dyn Observer,
-        handler: impl FnOnce(&mut Producer, &mut ProducerContext<'_>),
+        handler: impl FnOnce(&mut Producer, &mut ClientContext<'_>),
     ) {
         let producer = &mut self.producers[id as usize];
-        let cx = &mut ProducerContext {
-            environment: &mut self.environment,
-            arena: &mut self.arena,
-            observer,
-        };
-        handler(producer, cx);
+        handler(producer, &mut context!(self, observer));
         if producer.has_application()
             && let Some(mirror) = self.spec.lag.task_of_producer(id)
         {
@@ -253,13 +258,7 @@ impl Cluster {
         let clients = &mut MirrorClients {
             consumer: &mut self.consumers[(mirror.spec.consumer + mirror.number) as usize],
             producer: &mut self.producers[(mirror.spec.producer + mirror.number) as usize],
-            brokers: &self.brokers,
-            config: &self.config,
-            cx: ProducerContext {
-                environment: &mut self.environment,
-                arena: &mut self.arena,
-                observer,
-            },
+            cx: context!(self, observer),
         };
         let result = handler(mirror, clients);
         mirror.schedule(index, &mut self.environment.scheduler);
@@ -271,16 +270,8 @@ impl Cluster {
     pub(super) fn share(
         &mut self,
         observer: &mut dyn Observer,
-        handler: impl FnOnce(&mut Vec<ShareGroup>, &mut ShareContext<'_>),
+        handler: impl FnOnce(&mut Vec<ShareGroup>, &mut ClientContext<'_>),
     ) {
-        let cx = &mut ShareContext {
-            now: self.now(),
-            config: &self.config,
-            brokers: &self.brokers,
-            arena: &mut self.arena,
-            environment: &mut self.environment,
-            observer,
-        };
-        handler(&mut self.share_groups, cx);
+        handler(&mut self.share_groups, &mut context!(self, observer));
     }
 }

@@ -119,7 +119,7 @@ impl Cluster {
     }
 
     /// Returns the controller's leader of a partition, if that replica has taken over.
-    fn acting_leader(&self, partition: PartitionIndex) -> Option<Host> {
+    pub(super) fn acting_leader(&self, partition: PartitionIndex) -> Option<Host> {
         let leader = self.controller.state().partition(partition)?.leader?;
         let host = self.host_on(leader, partition)?;
         let replica = self.brokers[leader].replica(host.replica);

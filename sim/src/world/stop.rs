@@ -1,7 +1,6 @@
 //! Stops a run early, if the caller asks for it or the backlog would exhaust memory.
 
 use super::Cluster;
-use crate::clients::producer::Producer;
 use crate::engine::SimTime;
 
 /// The most requests and events that may wait. Each takes up to 400 bytes.
@@ -52,7 +51,7 @@ impl Cluster {
             .iter()
             .zip(machines)
             .map(|(broker, machine)| broker.queued_requests() + machine.deferred.len());
-        let counts = brokers.chain(self.producers.iter().map(Producer::backlog));
+        let counts = brokers.chain(self.producers.iter().map(|it| it.client.backlog()));
         let pending = self
             .environment
             .scheduler

@@ -15,7 +15,7 @@ use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::event::reader::{MirrorSample, ReaderPartition};
 use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
-use crate::hardware::scheduled::Scheduled;
+use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::mirror::{LagRule, Reading};
 use crate::protocol::node::PollResult;
@@ -207,7 +207,7 @@ impl MirrorTask {
     pub(crate) fn step(&mut self, clients: &mut MirrorClients<'_>) {
         let (now, step) = match self.timers.next() {
             Some(Step::Task(generation, _)) if generation != self.generation => return,
-            Some(step) => (clients.now(), step),
+            Some(step) => (clients.cx.now, step),
             None => return,
         };
         let event = Event::Mirror {
@@ -215,7 +215,7 @@ impl MirrorTask {
             actor: &self.spec.name,
             task: self.number,
         };
-        clients.cx.environment.trace(event, clients.cx.observer);
+        clients.cx.trace(event);
         let arrives = now + self.spec.source_latency;
         match step {
             Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
@@ -284,11 +284,12 @@ impl MirrorTask {
 
     fn poll(&mut self, clients: &mut MirrorClients<'_>) {
         // A response to the previous poll can have filled the buffer.
-        if clients.producer.is_blocked() {
+        if clients.producer.client.is_blocked() {
             self.phase = Phase::Blocked;
         } else {
             self.phase = Phase::Polling;
-            clients.poll(self.spec.consumer + self.number);
+            let node = NodeId::Consumer(self.spec.consumer + self.number);
+            clients.cx.call(node, |cx| clients.consumer.poll(cx));
         }
     }
 
@@ -302,7 +303,7 @@ impl MirrorTask {
         if !self.is_running() {
             return;
         }
-        let (read_at, mut was_reset) = (clients.now() - self.spec.source_latency, false);
+        let (read_at, mut was_reset) = (clients.cx.now - self.spec.source_latency, false);
         let omitted = clients.consumer.omitted_by(leader);
         let changed = omitted.filter(|&it| self.partitions[it].on_empty_poll(read_at));
         for index in smallvec::SmallVec::<[_; 8]>::from_iter(changed) {
@@ -323,7 +324,7 @@ impl MirrorTask {
     /// blocked task resumes polling once the producer has buffer memory, and a stopping task stops
     /// once no records are in flight.
     pub(crate) fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
-        let now = clients.now();
+        let now = clients.cx.now;
         for callback in clients.producer.take_callbacks() {
             if let Some(error) = callback.error {
                 // A failing task also flushes (`WorkerSourceTask.finalOffsetCommit`).
@@ -339,7 +340,7 @@ impl MirrorTask {
             }
         }
         match self.phase {
-            Phase::Blocked if !clients.producer.is_blocked() => {
+            Phase::Blocked if !clients.producer.client.is_blocked() => {
                 self.phase = Phase::Sleeping;
                 self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
             }
@@ -365,7 +366,7 @@ impl MirrorTask {
             (MirrorStop::Graceful, Phase::Stopping) => {}
             (MirrorStop::Graceful, _) if self.is_running() => {
                 self.phase = Phase::Stopping;
-                self.set_timer(clients.now() + STOP_TIMEOUT, TaskStep::StopTimeout);
+                self.set_timer(clients.cx.now + STOP_TIMEOUT, TaskStep::StopTimeout);
                 self.run_callbacks(clients);
             }
             _ => self.end_task(Phase::Stopped, clients),
@@ -406,7 +407,7 @@ impl MirrorTask {
         if self.phase == Phase::Stopped && self.faults == 0 {
             self.phase = Phase::Sleeping;
             self.seek(clients);
-            self.set_first_timers(clients.now(), clients.now() + self.spec.flush_interval);
+            self.set_first_timers(clients.cx.now, clients.cx.now + self.spec.flush_interval);
         }
     }
 }

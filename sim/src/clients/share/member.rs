@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use super::ShareContext;
+use super::ClientContext;
 use crate::engine::{SimDuration, SimTime, Stream};
 use crate::event::Event;
 use crate::hardware::network::Peer;
-use crate::hardware::scheduled::{NodeId, ShareEvent};
+use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::protocol::Offset;
 use crate::protocol::client::FirstRefresh;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -81,9 +81,9 @@ impl Member {
         spec: &Arc<ShareGroupSpec>,
         assigned: Vec<PartitionIndex>,
         refresh: FirstRefresh,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> Self {
-        cx.schedule(spec.start, group, ShareEvent::Member(id));
+        cx.schedule(spec.start, Scheduled::Share(group, ShareEvent::Member(id)));
         let link = cx
             .environment
             .network
@@ -99,15 +99,12 @@ impl Member {
             + consumer.longest_wait() * (others + u64::from(consumer.fetch_min_bytes > 1))
             + spec.fetch_interval
             + spec.poll_time(id.into(), 1);
-        let effects = cx
-            .environment
-            .effects(NodeId::Member(group, id), cx.config, cx.observer);
         let pace = Pace::PerRecord(SimDuration::ZERO);
         Member {
             group,
             id,
             spec: spec.clone(),
-            client: effects.call(cx.arena, |cx| {
+            client: cx.call(NodeId::Member(group, id), |cx| {
                 Consumer::new(0, link, spec.client, pace, &[], refresh, cx)
             }),
             assigned,
@@ -123,7 +120,7 @@ impl Member {
 
     /// Opens the sessions of a member that has run since before time 0. Their age is unknown, and
     /// only matters modulo the number of partitions.
-    pub(super) fn resume_sessions(&mut self, random: &mut Stream, cx: &mut ShareContext<'_>) {
+    pub(super) fn resume_sessions(&mut self, random: &mut Stream, cx: &mut ClientContext<'_>) {
         for partition in self.assigned.clone() {
             if let Some(broker) = self.leader(partition, cx) {
                 self.sessions.entry(broker).or_default().epoch = random.below(1 << 30) as usize;
@@ -155,19 +152,18 @@ impl Member {
     /// Calls a handler of its client.
     fn client<T>(
         &mut self,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
         handler: impl FnOnce(&mut Consumer, &mut Context<'_>) -> T,
     ) -> T {
         let node = NodeId::Member(self.group, self.id);
-        let effects = cx.environment.effects(node, cx.config, cx.observer);
-        effects.call(cx.arena, |cx| handler(&mut self.client, cx))
+        cx.call(node, |cx| handler(&mut self.client, cx))
     }
 
     pub(crate) fn on_timer(
         &mut self,
         broker: BrokerId,
         timer: ConsumerTimer,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         self.client(cx, |client, cx| client.on_timer(broker, timer, cx));
         self.advance(cx);
@@ -177,7 +173,7 @@ impl Member {
         &mut self,
         broker: BrokerId,
         message: Message,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         if let Body::ShareFetchResponse(response) = &message.body
             && let Some(session) = self.sessions.get_mut(&broker)
@@ -197,7 +193,7 @@ impl Member {
     }
 
     /// Runs the application until it has to wait, and sends the requests that are due.
-    pub(crate) fn advance(&mut self, cx: &mut ShareContext<'_>) {
+    pub(crate) fn advance(&mut self, cx: &mut ClientContext<'_>) {
         self.sessions
             .retain(|&broker, it| it.generation == self.client.generation(broker));
         let is_committed = |it: &Session| it.unsent.is_empty() && !it.is_acknowledging;
@@ -205,8 +201,7 @@ impl Member {
             self.phase = match self.phase {
                 Phase::Polling if !self.buffer.is_empty() => {
                     let ((records, batch), group) = (self.poll(&cx.arena.records), &self.spec.name);
-                    cx.observer
-                        .emit(cx.now, Event::SharePolled { group, records });
+                    cx.emit(Event::SharePolled { group, records });
                     Phase::ProcessingUntil(self.process(records, batch, cx.now))
                 }
                 Phase::ProcessingUntil(end) if end <= cx.now => {
@@ -225,7 +220,10 @@ impl Member {
             if let Phase::ProcessingUntil(end) | Phase::SleepingUntil(end) = self.phase
                 && end > cx.now
             {
-                cx.schedule(end, self.group, ShareEvent::Member(self.id));
+                cx.schedule(
+                    end,
+                    Scheduled::Share(self.group, ShareEvent::Member(self.id)),
+                );
             }
         }
     }
@@ -263,7 +261,7 @@ impl Member {
     }
 
     /// Queues the acknowledgements of a poll. They fail if the session or the leader has changed.
-    fn acknowledge(&mut self, cx: &mut ShareContext<'_>) {
+    fn acknowledge(&mut self, cx: &mut ClientContext<'_>) {
         for (broker, generation, records) in std::mem::take(&mut self.polled) {
             if self
                 .leader(records.partition, cx)
@@ -276,7 +274,11 @@ impl Member {
         }
     }
 
-    fn leader(&mut self, partition: PartitionIndex, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
+    fn leader(
+        &mut self,
+        partition: PartitionIndex,
+        cx: &mut ClientContext<'_>,
+    ) -> Option<BrokerId> {
         self.client(cx, |client, cx| client.leader(partition, cx))
     }
 
@@ -284,7 +286,7 @@ impl Member {
     /// broker at a time: the leader of the partition whose turn it is.
     fn next_fetches(
         &mut self,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> BTreeMap<BrokerId, Vec<PartitionIndex>> {
         let is_limited = self.spec.settings.acquire_mode == AcquireMode::RecordLimit;
         let (mut fetches, mut turn) = (BTreeMap::<_, Vec<_>>::new(), None);
@@ -314,7 +316,7 @@ impl Member {
         fetches
     }
 
-    fn send_requests(&mut self, cx: &mut ShareContext<'_>) {
+    fn send_requests(&mut self, cx: &mut ClientContext<'_>) {
         let mut requests = self.next_fetches(cx);
         for (&broker, session) in &self.sessions {
             if !(session.unsent.is_empty() || session.is_fetching || session.is_acknowledging) {

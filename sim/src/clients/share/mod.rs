@@ -10,39 +10,14 @@ use std::sync::Arc;
 use self::member::Member;
 use self::partition::Partition;
 use self::requests::Waiting;
+use super::ClientContext;
 use crate::engine::{SimDuration, SimTime, Stream, Streams};
-use crate::environment::Environment;
-use crate::event::Observer;
 use crate::event::reader::{ReaderPartition, ShareView};
-use crate::hardware::scheduled::{Scheduled, ShareEvent};
+use crate::hardware::scheduled::ShareEvent;
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::node::{Arena, Broker, Config};
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
 use crate::summary::ShareCounts;
-use crate::view::View;
-
-/// The parts of the cluster that a share group's handlers need.
-pub(crate) struct ShareContext<'a> {
-    pub now: SimTime,
-    pub config: &'a Config,
-    pub brokers: &'a [Broker],
-    pub arena: &'a mut Arena,
-    pub environment: &'a mut Environment,
-    pub observer: &'a mut dyn Observer,
-}
-
-impl ShareContext<'_> {
-    fn view(&self) -> View<'_> {
-        self.environment.view(self.config, self.arena, self.brokers)
-    }
-
-    fn schedule(&mut self, at: SimTime, group: u16, event: ShareEvent) {
-        self.environment
-            .scheduler
-            .schedule(at, Scheduled::Share(group, event));
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(crate) struct ShareGroup {
@@ -60,7 +35,7 @@ impl ShareGroup {
         index: u16,
         cluster: &ClusterSpec,
         streams: &Streams,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> Self {
         let mut spec = cluster.lag.share_groups[usize::from(index)].clone();
         spec.settings = spec.settings.with_defects_of(&cluster.profile);
@@ -109,7 +84,7 @@ impl ShareGroup {
         &mut self.partitions[index.index() - first.index()]
     }
 
-    pub(crate) fn on_event(&mut self, event: ShareEvent, cx: &mut ShareContext<'_>) {
+    pub(crate) fn on_event(&mut self, event: ShareEvent, cx: &mut ClientContext<'_>) {
         match event {
             ShareEvent::Member(id) => self.member(id).advance(cx),
             ShareEvent::RetryFetches(broker, partition) => self.retry(broker, partition, cx),
@@ -140,7 +115,7 @@ impl ShareGroup {
     }
 
     /// Lets each partition notice a new leader, also if no member fetches.
-    pub(crate) fn refresh(&mut self, cx: &mut ShareContext<'_>) {
+    pub(crate) fn refresh(&mut self, cx: &mut ClientContext<'_>) {
         for partition in &mut self.partitions {
             partition.find_leader(cx);
         }

@@ -2,10 +2,10 @@
 //!
 //! Waiting fetches are served in the order of their arrival, so idle members take turns.
 
-use super::{ShareContext, ShareGroup};
+use super::{ClientContext, ShareGroup};
 use crate::engine::{SimDuration, SimTime};
 use crate::hardware::network::Envelope;
-use crate::hardware::scheduled::ShareEvent;
+use crate::hardware::scheduled::{Scheduled, ShareEvent};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Body, ConnectionId, Generation, Message, ShareResponse};
 use crate::protocol::share::MemberId;
@@ -37,7 +37,7 @@ impl ShareGroup {
         member: MemberId,
         connection: ConnectionId,
         message: Message,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         let Message { generation, body } = message;
         let mut request = match body {
@@ -91,7 +91,7 @@ impl ShareGroup {
         };
         if !self.try_complete(broker, &waiting, cx) {
             let event = ShareEvent::RetryFetches(broker, waiting.partitions[0]);
-            cx.schedule(waiting.deadline, self.index, event);
+            cx.schedule(waiting.deadline, Scheduled::Share(self.index, event));
             self.waiting[broker].push(waiting);
         }
     }
@@ -101,7 +101,7 @@ impl ShareGroup {
         &mut self,
         broker: BrokerId,
         partition: PartitionIndex,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         let mut waiting = std::mem::take(&mut self.waiting[broker]);
         let mut has_records = true;
@@ -122,7 +122,7 @@ impl ShareGroup {
         &mut self,
         broker: BrokerId,
         request: &Waiting,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> bool {
         let Waiting {
             connection,
@@ -140,11 +140,7 @@ impl ShareGroup {
         }
         response.metadata = request.is_stale.then(|| node.metadata_version());
         let body = Body::ShareFetchResponse(response);
-        let envelope = Envelope {
-            connection,
-            is_request: false,
-            message: Message { generation, body },
-        };
+        let envelope = Envelope::response(connection, Message { generation, body });
         cx.environment
             .send(envelope, cx.now.max(request.done_at), cx.observer);
         true
@@ -156,7 +152,7 @@ impl ShareGroup {
         broker: BrokerId,
         request: &Waiting,
         may_wait: bool,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> ShareResponse {
         let (settings, mut response) = (self.spec.client.consumer, ShareResponse::default());
         let partitions = request.partitions.iter();

@@ -3,13 +3,6 @@
 use crate::engine::SimDuration;
 use crate::spec::WriteFault;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WriteOutcome {
-    Arrives,
-    Lost,
-    ResponseLost,
-}
-
 /// The faults that are active at the same time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WriteFaults {
@@ -26,17 +19,12 @@ impl WriteFaults {
         }
     }
 
-    /// Returns the outcome of a write that is sent now. A lost write takes precedence over a lost
-    /// response.
-    pub(crate) fn outcome(&self) -> WriteOutcome {
-        match (
-            self.active.contains(&WriteFault::Fails),
-            self.active.contains(&WriteFault::ResponseLost),
-        ) {
-            (true, _) => WriteOutcome::Lost,
-            (false, true) => WriteOutcome::ResponseLost,
-            (false, false) => WriteOutcome::Arrives,
-        }
+    /// Returns the fault that fails a write that is sent now, if any. A lost write takes precedence
+    /// over a lost response.
+    pub(crate) fn failure(&self) -> Option<WriteFault> {
+        [WriteFault::Fails, WriteFault::ResponseLost]
+            .into_iter()
+            .find(|it| self.active.contains(it))
     }
 
     /// Returns the extra latency of a write that is sent now.
@@ -62,16 +50,16 @@ mod tests {
             faults.set(fault, true);
         }
         assert_eq!(
-            (faults.outcome(), faults.extra()),
-            (WriteOutcome::Lost, SimDuration::from_millis(6))
+            (faults.failure(), faults.extra()),
+            (Some(fails), SimDuration::from_millis(6))
         );
         faults.set(fails, false);
         faults.set(late, false);
         assert_eq!(
-            (faults.outcome(), faults.extra()),
-            (WriteOutcome::ResponseLost, SimDuration::from_millis(3))
+            (faults.failure(), faults.extra()),
+            (Some(lost), SimDuration::from_millis(3))
         );
         faults.set(lost, false);
-        assert_eq!(faults.outcome(), WriteOutcome::Arrives);
+        assert_eq!(faults.failure(), None);
     }
 }

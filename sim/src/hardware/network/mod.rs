@@ -71,6 +71,24 @@ pub(crate) struct Envelope {
 
 impl Envelope {
     #[inline(always)]
+    pub(crate) fn request(connection: ConnectionId, message: Message) -> Self {
+        Self {
+            connection,
+            is_request: true,
+            message,
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn response(connection: ConnectionId, message: Message) -> Self {
+        Self {
+            connection,
+            is_request: false,
+            message,
+        }
+    }
+
+    #[inline(always)]
     fn direction(&self) -> usize {
         if self.is_request { REQUESTS } else { RESPONSES }
     }
@@ -168,44 +186,42 @@ impl Network {
                 .add(Peer::Controller, broker, ends, spec.controller_link, &actor)
                 .routes = routes;
         }
-        let producers = (0..).zip(&spec.producers);
-        let producers = producers.map(|(index, it)| {
-            (
-                Peer::Producer(index),
-                &it.name,
-                &it.host,
-                it.settings.send_buffer,
-            )
-        });
-        let consumers = (0..).zip(&spec.consumers);
-        let consumers = consumers.map(|(index, it)| {
-            (
-                Peer::Consumer(index),
-                &it.name,
-                &it.host,
-                it.client.consumer.receive_buffer,
-            )
-        });
-        for (peer, name, host_spec, buffer) in producers.chain(consumers) {
-            let (kind, setting) = match peer {
-                Peer::Producer(index)
-                    if spec.producers[index as usize].settings.rules.is_librdkafka =>
-                {
-                    ("producer", "librdkafka's socket.send.buffer.bytes")
-                }
-                Peer::Producer(_) => ("producer", "send.buffer.bytes"),
-                _ => ("consumer", "receive.buffer.bytes"),
-            };
+        let mut add = |peer, kind, name: &String, host_spec, buffer| {
             let client = Client {
                 peer,
                 end: Node::Client(name.clone()),
                 actor: format!("{kind} {name}"),
                 host: network.transfers.add_client(peer, name, host_spec),
-                buffer: (buffer, setting),
+                buffer,
             };
             for (broker, _) in brokers.clone() {
                 network.add_client_link(&client, broker);
             }
+        };
+        for (index, it) in (0..).zip(&spec.producers) {
+            let setting = if it.settings.rules.is_librdkafka {
+                "librdkafka's socket.send.buffer.bytes"
+            } else {
+                "send.buffer.bytes"
+            };
+            let buffer = (it.settings.send_buffer, setting);
+            add(
+                Peer::Producer(index),
+                "producer",
+                &it.name,
+                &it.host,
+                buffer,
+            );
+        }
+        for (index, it) in (0..).zip(&spec.consumers) {
+            let buffer = (it.client.consumer.receive_buffer, "receive.buffer.bytes");
+            add(
+                Peer::Consumer(index),
+                "consumer",
+                &it.name,
+                &it.host,
+                buffer,
+            );
         }
         network
     }

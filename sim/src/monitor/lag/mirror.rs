@@ -62,7 +62,7 @@ struct Inputs {
 
 /// The monitor's state of one partition of a mirror.
 #[derive(Clone, Debug)]
-pub(super) struct MirrorRecord {
+pub(crate) struct MirrorRecord {
     pub source: PartitionIndex,
     /// The offset of the simulated log that is offset 0 of the source.
     base: Offset,
@@ -239,7 +239,7 @@ impl MirrorRecord {
     }
 
     /// Returns the lag by the rule with this index in [`LagRule::ALL`].
-    pub(super) fn sample<'a>(
+    pub(crate) fn sample<'a>(
         &self,
         view: &View<'_>,
         actor: &'a str,

@@ -13,10 +13,10 @@ use std::collections::BTreeSet;
 use self::extremes::Extremes;
 use self::mirror::MirrorRecord;
 use self::share::ShareRecord;
-use super::{Judge, Monitor, View};
+use super::{Judge, Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::reader::{
-    MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
+    MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use crate::event::{Event, LagSample, Observer};
 use crate::protocol::controller::PartitionIndex;
@@ -173,14 +173,23 @@ impl Lags {
 }
 
 impl Monitor {
+    /// Returns the records of a mirror, one for each of its partitions.
+    pub(crate) fn mirror(&self, index: usize) -> &[MirrorRecord] {
+        &self.lags.mirrors[index].records
+    }
+
+    /// Returns the records of a share group, one for each of its partitions.
+    pub(crate) fn share_group(&self, index: usize) -> &[ShareRecord] {
+        &self.lags.share_groups[index].records
+    }
+
     #[inline]
     pub(crate) fn on_mirror_event(
         &mut self,
         id: ReaderPartition,
         event: MirrorEvent,
         state: MirrorView<'_>,
-        now: SimTime,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
         let mirror = &mut self.lags.mirrors[id.reader];
         if matches!(
@@ -190,22 +199,13 @@ impl Monitor {
             for (rule, meter) in state.meters.iter().enumerate() {
                 mirror
                     .extremes
-                    .set_reported(id.index, rule, meter.state().reported, now);
+                    .set_reported(id.index, rule, meter.state().reported, out.now);
             }
         }
         let record = &mut mirror.records[id.index];
         let (reported, partition) = (&mut self.reported, record.source);
         let changes_backlog = !matches!(event, MirrorEvent::EndOffsetRead { .. });
-        record.on_event(
-            event,
-            state,
-            &mut Judge {
-                reported,
-                partition,
-                now,
-                observer,
-            },
-        );
+        record.on_event(event, state, &mut out.judge(reported, partition));
         if changes_backlog {
             self.lags.touch_readers(partition);
         }
@@ -216,27 +216,16 @@ impl Monitor {
         id: ReaderPartition,
         event: SharePartitionEvent,
         state: ShareView<'_>,
-        now: SimTime,
-        observer: &mut dyn Observer,
+        out: &mut Reporter<'_>,
     ) {
         let group = &mut self.lags.share_groups[id.reader];
         if let SharePartitionEvent::Described { lag, .. } = event {
-            group.extremes.set_reported(id.index, 0, lag, now);
+            group.extremes.set_reported(id.index, 0, lag, out.now);
         }
         let record = &mut group.records[id.index];
         let (reported, partition) = (&mut self.reported, record.partition);
         let committed = self.partitions[partition].committed;
-        record.on_event(
-            event,
-            state,
-            committed,
-            &mut Judge {
-                reported,
-                partition,
-                now,
-                observer,
-            },
-        );
+        record.on_event(event, state, committed, &mut out.judge(reported, partition));
         self.lags.touch_readers(partition);
     }
 
@@ -359,31 +348,6 @@ impl Monitor {
             Reader::Mirror(id) => format!("mirror {}", spec.lag.mirrors[id.reader].name),
             Reader::Share(id) => format!("share group {}", spec.lag.share_groups[id.reader].name),
         })
-    }
-
-    /// Returns the lag of a mirror's partition by the rule with this index, beside its backlog.
-    pub(crate) fn sample_mirror<'a>(
-        &self,
-        view: &View<'_>,
-        id: ReaderPartition,
-        name: &'a str,
-        state: MirrorSample<'_>,
-        rule: usize,
-        at: SimTime,
-    ) -> LagSample<'a> {
-        self.lags.mirrors[id.reader].records[id.index].sample(view, name, state, rule, at)
-    }
-
-    /// Returns the reported lag of a share group's partition, beside its backlog.
-    pub(crate) fn sample_share<'a>(
-        &self,
-        view: &View<'_>,
-        id: ReaderPartition,
-        name: &'a str,
-        state: ShareView<'a>,
-        at: SimTime,
-    ) -> LagSample<'a> {
-        self.lags.share_groups[id.reader].records[id.index].sample(view, name, state, at)
     }
 
     /// Emits one rule's total for a reader, and its samples of single partitions if those are due.

@@ -45,7 +45,7 @@ struct ReportedLag {
 
 /// The monitor's state of one partition of a share group.
 #[derive(Clone, Debug)]
-pub(super) struct ShareRecord {
+pub(crate) struct ShareRecord {
     pub partition: PartitionIndex,
     settings: ShareSettings,
     conditions: Conditions,
@@ -152,7 +152,7 @@ impl ShareRecord {
         }
     }
 
-    pub(super) fn sample<'a>(
+    pub(crate) fn sample<'a>(
         &self,
         view: &View<'_>,
         actor: &'a str,

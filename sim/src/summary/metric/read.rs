@@ -12,9 +12,7 @@ use crate::summary::{
 };
 
 pub(super) fn count(value: u64) -> Option<Reading> {
-    Some(Reading::Exact(MetricValue::Count(
-        i64::try_from(value).unwrap_or(i64::MAX),
-    )))
+    signed(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
 pub(super) fn nanos(value: u64) -> Option<Reading> {

@@ -55,11 +55,11 @@ impl MirrorPartition {
         client: Option<&Node>,
         clients: &MirrorClients<'_>,
     ) -> Option<Reading> {
-        let view = clients.view();
+        let view = clients.cx.view();
         let (leader, log) = view.latest_leader(self.source);
         let responds = view.serves_as_leader(leader)
             && client.is_none_or(|it| view.network.reaches(it.clone(), leader.broker));
-        responds.then(|| reading((log.high_watermark - self.base).max(0), clients.now()))
+        responds.then(|| reading((log.high_watermark - self.base).max(0), clients.cx.now))
     }
 
     /// Passes an end offset to the rule that requested it.
@@ -69,7 +69,7 @@ impl MirrorPartition {
         rule: LagRule,
         clients: &mut MirrorClients<'_>,
     ) {
-        let (now, meters) = (clients.now().into(), self.meters.each_mut());
+        let (now, meters) = (clients.cx.now.into(), self.meters.each_mut());
         let event = MirrorEvent::EndOffsetRead {
             end: end.offset,
             is_poll: false,

@@ -82,9 +82,9 @@ impl MirrorPartition {
 
     #[inline]
     fn emit(&self, event: MirrorEvent, clients: &mut MirrorClients<'_>) {
-        let cx = &mut clients.cx;
-        cx.environment
-            .emit_mirror(self.id, event, self.view(), cx.observer);
+        clients
+            .cx
+            .report(|monitor, out| monitor.on_mirror_event(self.id, event, self.view(), out));
     }
 
     /// Returns the lowest simulated offset that this task or a restarted one may read.
@@ -98,7 +98,7 @@ impl MirrorPartition {
 
     pub(super) fn recreate(&mut self, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
-        self.base = clients.view().committed(self.source).end;
+        self.base = clients.cx.view().committed(self.source).end;
         self.emit(MirrorEvent::Recreated(self.base), clients);
         self.mark_replaced(0, clients);
         clients
@@ -151,7 +151,7 @@ impl MirrorPartition {
             self.emit(MirrorEvent::Skipped { offsets, has_sent }, clients);
         }
         self.task.reset(to);
-        clients.emit(RecordEvent::MirrorMoved {
+        clients.cx.emit(RecordEvent::MirrorMoved {
             stream: self.stream,
             offset: self.base + to,
         });
@@ -167,7 +167,7 @@ impl MirrorPartition {
                 .unwrap_or(span.end);
             let run = Span { start, end, ..span };
             let first = (!is_gap(start)).then_some(self.next_record);
-            clients.emit(RecordEvent::Forwarded {
+            clients.cx.emit(RecordEvent::Forwarded {
                 stream: self.stream,
                 first,
                 span: run,
@@ -217,7 +217,7 @@ impl MirrorPartition {
     pub(super) fn acknowledge(&mut self, records: Range<u64>, clients: &mut MirrorClients<'_>) {
         self.take_empty_poll(clients);
         self.is_idle = false;
-        let now = clients.now().into();
+        let now = clients.cx.now.into();
         for record in records {
             let index = self.index_of(record);
             let offset = self.task.in_flight_offset(index);
@@ -239,7 +239,7 @@ impl MirrorPartition {
         self.emit(MirrorEvent::MayCommit, clients);
         self.flushed_offset = self.task.committable();
         for meter in &mut self.meters {
-            meter.flushed(self.flushed_offset, clients.now().into());
+            meter.flushed(self.flushed_offset, clients.cx.now.into());
         }
     }
 
@@ -250,7 +250,10 @@ impl MirrorPartition {
         clients
             .consumer
             .seek(self.source, self.base + self.task.position());
-        self.next_record = clients.producer.records_accepted(self.stream.partition.0);
+        self.next_record = clients
+            .producer
+            .client
+            .records_accepted(self.stream.partition.0);
         self.replaced.clear();
         self.emit(MirrorEvent::Stopped, clients);
         self.has_ended = is_final;
@@ -259,7 +262,7 @@ impl MirrorPartition {
 
     pub(super) fn start(&mut self, at_end: bool, clients: &mut MirrorClients<'_>) {
         for meter in &mut self.meters {
-            meter.task_started(self.flushed_offset, clients.now().into());
+            meter.task_started(self.flushed_offset, clients.cx.now.into());
         }
         self.is_idle = false;
         self.emit(MirrorEvent::Started, clients);

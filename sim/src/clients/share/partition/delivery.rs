@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{Partition, ShareContext};
+use super::{ClientContext, Partition};
 use crate::engine::SimTime;
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
@@ -21,7 +21,7 @@ impl Partition {
     pub(crate) fn readable(
         &mut self,
         broker: BrokerId,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> Option<Range<Offset>> {
         if self.find_leader(cx) != Some(broker) || !self.leader.can_acquire() {
             return None;
@@ -37,7 +37,7 @@ impl Partition {
         Some(from..self.log.high_watermark)
     }
 
-    pub(crate) fn bytes(&self, offsets: Range<Offset>, cx: &ShareContext<'_>) -> u64 {
+    pub(crate) fn bytes(&self, offsets: Range<Offset>, cx: &ClientContext<'_>) -> u64 {
         cx.arena.records.fit(self.log.term, offsets, u64::MAX).1
     }
 
@@ -49,7 +49,7 @@ impl Partition {
         from: Offset,
         max_bytes: u64,
         response: &mut ShareResponse,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         let (rules, log, records) = (self.spec.settings.rules, self.log, &cx.arena.records);
         let taken = response.acquired.iter().map(|it| it.last + 1 - it.first);
@@ -131,7 +131,7 @@ impl Partition {
         &mut self,
         broker: BrokerId,
         member: MemberId,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         if self.find_leader(cx) == Some(broker)
             && let Some(write) = self.leader.release_member(member)
@@ -146,7 +146,7 @@ impl Partition {
         &mut self,
         member: MemberId,
         records: &[ShareRecords],
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> SimTime {
         let offsets = (records[0].first, records[records.len() - 1].last);
         self.trace("acknowledge", Some((member, offsets)), cx);

@@ -7,14 +7,14 @@ mod delivery;
 
 use std::sync::Arc;
 
-use super::ShareContext;
-use super::writes::{WriteFaults, WriteOutcome};
+use super::ClientContext;
+use super::writes::WriteFaults;
 use crate::clients::RETRY_BACKOFF;
 use crate::clients::timer_queue::TimerQueue;
 use crate::engine::SimTime;
 use crate::event::Event;
 use crate::event::reader::{ReaderPartition, SharePartitionEvent, ShareView};
-use crate::hardware::scheduled::ShareEvent;
+use crate::hardware::scheduled::{Scheduled, ShareEvent};
 use crate::protocol::client::OffsetReset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
@@ -23,7 +23,7 @@ use crate::protocol::share::{
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
 use crate::protocol::{Offset, TermId};
-use crate::spec::ShareGroupSpec;
+use crate::spec::{ShareGroupSpec, WriteFault};
 use crate::summary::ShareCounts;
 
 /// A pending step of a partition.
@@ -31,7 +31,7 @@ use crate::summary::ShareCounts;
 enum Step {
     WriteArrives {
         write: StateWrite,
-        outcome: WriteOutcome,
+        failure: Option<WriteFault>,
     },
     WriteResponse {
         write: StateWrite,
@@ -118,7 +118,7 @@ impl Partition {
         spec: &Arc<ShareGroupSpec>,
         index: PartitionIndex,
         describe_at: SimTime,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> Self {
         cx.environment
             .share_groups
@@ -176,9 +176,12 @@ impl Partition {
     }
 
     /// Schedules the new steps.
-    fn flush(&mut self, cx: &mut ShareContext<'_>) {
+    fn flush(&mut self, cx: &mut ClientContext<'_>) {
         for at in self.timers.unscheduled.drain(..) {
-            cx.schedule(at, self.id.reader as u16, ShareEvent::Step(self.index));
+            cx.schedule(
+                at,
+                Scheduled::Share(self.id.reader as u16, ShareEvent::Step(self.index)),
+            );
         }
     }
 
@@ -197,16 +200,15 @@ impl Partition {
         }
     }
 
-    fn emit(&self, event: SharePartitionEvent, cx: &mut ShareContext<'_>) {
-        cx.environment
-            .emit_share(self.id, event, self.view(), cx.observer);
+    fn emit(&self, event: SharePartitionEvent, cx: &mut ClientContext<'_>) {
+        cx.report(|monitor, out| monitor.on_share_event(self.id, event, self.view(), out));
     }
 
     fn trace(
         &self,
         kind: &'static str,
         records: Option<(MemberId, (Offset, Offset))>,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         let (member, offsets) = records.unzip();
         let event = Event::Share {
@@ -216,11 +218,11 @@ impl Partition {
             member,
             offsets,
         };
-        cx.environment.trace(event, cx.observer);
+        cx.trace(event);
     }
 
     /// Moves to the newest leader and its log. Returns its broker, unless it no longer leads.
-    pub(super) fn find_leader(&mut self, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
+    pub(super) fn find_leader(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerId> {
         let (host, last) = cx.view().latest_leader(self.index);
         let broker = &cx.brokers[host.broker.index()];
         let replica = broker.replica(host.replica);
@@ -242,7 +244,7 @@ impl Partition {
         process: (BrokerId, Generation),
         leader: &Replica,
         high_watermark: Offset,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) {
         if leader.term() != self.log.term {
             let end = self.log.high_watermark.min(leader.log().log_end_offset);
@@ -275,7 +277,7 @@ impl Partition {
     }
 
     /// Tells the leader the log start offset, unless it has to find out by a fetch.
-    fn notice_log_start(&mut self, cx: &mut ShareContext<'_>) {
+    fn notice_log_start(&mut self, cx: &mut ClientContext<'_>) {
         if !self.spec.settings.rules.notices_deletion_by_fetch() {
             self.leader.log_start_moved(self.log_start());
         }
@@ -302,13 +304,13 @@ impl Partition {
     }
 
     /// Starts a new leader epoch from the persisted state.
-    fn take_over(&mut self, cx: &mut ShareContext<'_>) {
+    fn take_over(&mut self, cx: &mut ClientContext<'_>) {
         self.leader_epoch += 1;
         self.read_state(cx);
     }
 
     /// The leader reads the persisted state.
-    fn read_state(&mut self, cx: &mut ShareContext<'_>) {
+    fn read_state(&mut self, cx: &mut ClientContext<'_>) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         self.cached_offset = None;
         // `SharePartition.startOffsetDuringInitialization`
@@ -328,7 +330,7 @@ impl Partition {
 
     /// Whether the group coordinator gets a response from the leader. The coordinator has no fixed
     /// broker, so any other broker that reaches the leader can be it.
-    fn coordinator_reaches(leader: BrokerId, cx: &ShareContext<'_>) -> bool {
+    fn coordinator_reaches(leader: BrokerId, cx: &ClientContext<'_>) -> bool {
         let mut others = (0..cx.brokers.len() as u16)
             .map(BrokerId)
             .filter(|&it| it != leader);
@@ -337,7 +339,7 @@ impl Partition {
 
     /// Takes the next step, or postpones it until the leader responds. Returns the broker whose
     /// waiting fetches may have records now.
-    pub(super) fn on_timer(&mut self, cx: &mut ShareContext<'_>) -> Option<BrokerId> {
+    pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerId> {
         let leader = self
             .find_leader(cx)
             .filter(|&it| !cx.environment.machines[it].is_paused());
@@ -359,11 +361,11 @@ impl Partition {
         leader
     }
 
-    fn step(&mut self, step: Step, cx: &mut ShareContext<'_>) {
+    fn step(&mut self, step: Step, cx: &mut ClientContext<'_>) {
         let now = cx.now;
         match step {
-            Step::WriteArrives { write, outcome } => {
-                let error = self.deliver(&write, outcome);
+            Step::WriteArrives { write, failure } => {
+                let error = self.deliver(&write, failure);
                 self.timers.add(
                     now + self.spec.write_latency,
                     Step::WriteResponse { write, error },
@@ -409,13 +411,17 @@ impl Partition {
     }
 
     /// Applies a write unless it is lost. Returns the error that the leader will see.
-    fn deliver(&mut self, write: &StateWrite, outcome: WriteOutcome) -> Option<PersisterError> {
+    fn deliver(
+        &mut self,
+        write: &StateWrite,
+        failure: Option<WriteFault>,
+    ) -> Option<PersisterError> {
         let mut apply = || self.persisted.write(write, self.spec.settings.rules).err();
         let unavailable = Some(PersisterError::CoordinatorNotAvailable);
-        match outcome {
-            WriteOutcome::Arrives => apply(),
-            WriteOutcome::Lost => unavailable,
-            WriteOutcome::ResponseLost => apply().or(unavailable),
+        match failure {
+            None => apply(),
+            Some(WriteFault::Fails) => unavailable,
+            Some(_) => apply().or(unavailable),
         }
     }
 
@@ -427,7 +433,7 @@ impl Partition {
         &mut self,
         write: &StateWrite,
         written: bool,
-        cx: &mut ShareContext<'_>,
+        cx: &mut ClientContext<'_>,
     ) -> bool {
         self.emit(SharePartitionEvent::WriteReturned, cx);
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
@@ -439,7 +445,7 @@ impl Partition {
     }
 
     /// The group coordinator has read the summary and the end offset, and reports the lag.
-    fn describe(&self, summary: StateSummary, cx: &mut ShareContext<'_>) {
+    fn describe(&self, summary: StateSummary, cx: &mut ClientContext<'_>) {
         let is_lag_known =
             summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
         let response = share_offset(Ok(summary), Some(self.log.high_watermark));
@@ -454,11 +460,11 @@ impl Partition {
         );
     }
 
-    /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
-    fn send(&mut self, write: StateWrite, cx: &mut ShareContext<'_>) {
+    /// Sends a write to the share coordinator. The faults that are active now decide its failure.
+    fn send(&mut self, write: StateWrite, cx: &mut ClientContext<'_>) {
         self.counts.writes += 1;
-        let (outcome, extra) = (self.faults.outcome(), self.faults.extra());
-        let will_fail = outcome != WriteOutcome::Arrives;
+        let (failure, extra) = (self.faults.failure(), self.faults.extra());
+        let will_fail = failure.is_some();
         self.emit(SharePartitionEvent::WriteSent { will_fail }, cx);
         self.counts.writes_failed += u64::from(will_fail);
         self.counts.writes_late += u64::from(!extra.is_zero());
@@ -468,7 +474,7 @@ impl Partition {
             .max(cx.now + self.spec.write_latency + extra);
         self.last_arrival = arrives;
         self.timers
-            .add(arrives, Step::WriteArrives { write, outcome });
+            .add(arrives, Step::WriteArrives { write, failure });
     }
 
     fn schedule_lock_check(&mut self, now: SimTime) {
@@ -482,7 +488,7 @@ impl Partition {
         }
     }
 
-    fn expire_locks(&mut self, cx: &mut ShareContext<'_>) {
+    fn expire_locks(&mut self, cx: &mut ClientContext<'_>) {
         let now = cx.now;
         self.lock_check_at = None;
         while let Some(write) = self.leader.expire_lock(now.into()) {
