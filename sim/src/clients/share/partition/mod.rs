@@ -460,7 +460,7 @@ impl Partition {
         );
     }
 
-    /// Sends a write to the share coordinator. The faults that are active now decide its failure.
+    /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
     fn send(&mut self, write: StateWrite, cx: &mut ClientContext<'_>) {
         self.counts.writes += 1;
         let (failure, extra) = (self.faults.failure(), self.faults.extra());
