@@ -15,7 +15,6 @@ struct PartitionGauges {
 #[derive(Clone, Debug)]
 pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
-    threshold: SimDuration,
     /// See [`super::Findings::leaderless_max`].
     pub leaderless_max: SimDuration,
     /// See [`super::Outages::impaired`].
@@ -28,7 +27,6 @@ impl Gauges {
         Gauges {
             impaired: Timelines::new(partitions.len()),
             partitions,
-            threshold: config.outage_threshold,
             leaderless_max: SimDuration::ZERO,
         }
     }
@@ -69,13 +67,15 @@ impl Gauges {
         let under_min_isr_since = (periods.under_min_isr_since).filter(|&from| {
             waits
                 .last_done_in(partition)
-                .any(|at| at <= from + self.threshold)
+                .any(|at| at <= from + waits.outages.threshold)
         });
         for from in [periods.leaderless_since, under_min_isr_since]
             .into_iter()
             .flatten()
         {
-            if until - from > self.threshold && waits.last_done_in(partition).next().is_some() {
+            if until - from > waits.outages.threshold
+                && waits.last_done_in(partition).next().is_some()
+            {
                 self.impaired.add(
                     partition,
                     Outage {
