@@ -5,6 +5,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use isrlab_protocol::node::BrokerChangeKind;
+use itertools::Itertools;
 use serde::Serialize;
 
 use super::input::Entry;
@@ -264,9 +265,8 @@ pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
         entries[index].time_ms = entries[target].time_ms;
         keys[index] = (target, epoch);
     }
-    let mut keyed = Vec::from_iter(keys.into_iter().zip(entries.drain(..)));
-    keyed.sort_by_key(|(key, _)| *key);
-    entries.extend(keyed.into_iter().map(|(_, entry)| entry));
+    let keyed = entries.drain(..).zip(keys).sorted_by_key(|(_, key)| *key);
+    entries.extend(keyed.map(|(entry, _)| entry));
 }
 
 /// Returns the outcome of each proposal that its leader's next line decides, by the index of its entry.

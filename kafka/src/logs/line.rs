@@ -6,7 +6,7 @@
 use isrlab_protocol::node::BrokerChangeKind;
 use serde::Serialize;
 
-use super::scan::{Ids, Name, after, between, id_after, ids, number, partition};
+use super::scan::{Ids, Name, after, between, id_after, ids, number, number_after, partition};
 
 /// Kafka's id for the leader of an offline partition.
 pub const NO_LEADER: i32 = -1;
@@ -106,7 +106,7 @@ fn list(text: &str) -> Option<Ids> {
 
 /// Kafka logs -1 for an unknown offset.
 fn offset(line: &str, mark: &str) -> Option<i64> {
-    number(after(line, mark)?).filter(|&offset| offset >= 0)
+    number_after(line, mark).filter(|&offset| offset >= 0)
 }
 
 fn topic_id(line: &str) -> Option<String> {

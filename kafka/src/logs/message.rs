@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use itertools::Itertools;
 use serde::Serialize;
 
 use super::pattern::LEVELS;
@@ -74,12 +75,11 @@ impl Groups {
 
     /// Returns the groups by level, and then in order of time.
     pub(crate) fn sorted(self) -> Vec<Message> {
-        let mut groups = Vec::from_iter(self.0.into_values());
-        groups.sort_by_key(|(position, group)| {
+        let groups = self.0.into_values().sorted_by_key(|(position, group)| {
             let level = LEVELS.iter().position(|&level| Some(level) == group.level);
             (level, group.period.map(|period| period.first_ms), *position)
         });
-        groups.into_iter().map(|(_, group)| group).collect()
+        groups.map(|(_, group)| group).collect()
     }
 }
 

@@ -20,7 +20,7 @@ pub use history::{BrokerChange, Election, History, IsrChange, Partition, Status}
 pub use input::Input;
 pub use line::{Author, NO_LEADER, Offsets};
 pub use message::Message;
-pub use scan::{Ids, Name, Period, format_time, parse_time};
+pub use scan::{Ids, Name, Period, format_time, number_after, parse_time};
 pub use summary::{Burst, Counts, ElectionGroup, FollowerCounts, LeaderCounts, Repeated, Summary};
 pub use truncation::Truncation;
 

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use chrono::{DateTime, NaiveDate, TimeDelta};
+use itertools::Itertools;
 use memchr::memchr_iter;
 use serde::{Serialize, Serializer};
 
@@ -80,9 +81,14 @@ pub(crate) fn number(text: &str) -> Option<i64> {
     text[..text.len() - digits.len() + length].parse().ok()
 }
 
+/// Returns the integer that directly follows the first `mark`.
+pub fn number_after(text: &str, mark: &str) -> Option<i64> {
+    number(after(text, mark)?)
+}
+
 /// The id or epoch after `mark`.
 pub(crate) fn id_after(text: &str, mark: &str) -> Option<i32> {
-    number(after(text, mark)?)?.try_into().ok()
+    number_after(text, mark)?.try_into().ok()
 }
 
 /// Parses `topic-0`, or `topic,0` up to Kafka 0.11. A topic's name may have dashes and dots.
@@ -122,13 +128,8 @@ pub(crate) fn ids(text: &str) -> Option<(Ids, &str)> {
 }
 
 fn parse_sorted_ids(list: &str) -> Option<Ids> {
-    let mut ids: Ids = list
-        .split(',')
-        .map(|id| id.trim().parse().ok())
-        .collect::<Option<_>>()?;
-    ids.sort_unstable();
-    ids.dedup();
-    Some(ids)
+    let ids = list.split(',').map(|id| id.trim().parse().ok());
+    ids.sorted().dedup().collect()
 }
 
 /// The years 2000 to 2099. A date outside them is not the time of the line.
@@ -160,7 +161,7 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
         (starts().rfind(|start| *start < at && is_date(start))).or_else(|| starts().find(is_date));
     let Some(start) = start else {
         // A dump of the metadata log, or a JSON layout of Log4j 2.
-        let field = |name: &str| after(line, name).and_then(number);
+        let field = |name| number_after(line, name);
         return field("CreateTime: ")
             .or_else(|| field("\"timeMillis\":"))
             .or_else(|| {
@@ -188,12 +189,8 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
             let minutes = rest
                 .get(3..)
                 .and_then(|rest| number(rest.trim_start_matches(':')));
-            let zone_offset_minutes = number(rest.get(1..3)?)? * 60 + minutes.unwrap_or(0) % 100;
-            if *sign == b'-' {
-                -zone_offset_minutes
-            } else {
-                zone_offset_minutes
-            }
+            let sign = if *sign == b'-' { -1 } else { 1 };
+            sign * (number(rest.get(1..3)?)? * 60 + minutes.unwrap_or(0) % 100)
         }
         _ => 0,
     };

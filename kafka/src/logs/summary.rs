@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
 use serde::Serialize;
 
 use super::history::{History, IsrChange, Status};
@@ -129,9 +130,9 @@ fn group_by<T, K: Ord>(items: &[T], key: impl Fn(&T) -> K) -> impl Iterator<Item
     for item in items {
         groups.entry(key(item)).or_default().push(item);
     }
-    let mut groups = Vec::from_iter(groups);
-    groups.sort_by_key(|(_, items)| Reverse(items.len()));
-    groups.into_iter()
+    groups
+        .into_iter()
+        .sorted_by_key(|(_, items)| Reverse(items.len()))
 }
 
 impl Summary {
@@ -239,8 +240,7 @@ fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
         let dated = rows
             .iter()
             .filter_map(|row| Some((row.change.proposed_ms.or(row.change.exact_time())?, row)));
-        let mut dated = Vec::from_iter(dated);
-        dated.sort_by_key(|(at, _)| *at);
+        let dated = Vec::from_iter(dated.sorted_by_key(|(at, _)| *at));
         for burst in dated
             .chunk_by(|a, b| b.0 - a.0 <= TOGETHER_MS)
             .filter(|burst| burst.len() > 1)

@@ -18,7 +18,7 @@ const LEO_AGE_MS_MAX: i64 = 600_000;
 const REPLICAS_MAX: usize = 32;
 
 /// A broker removed the end of its log. A field is `None` if the logs do not show it.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Truncation {
     /// The time of the first line about it, in milliseconds since 1970.
     pub time_ms: Option<i64>,
@@ -100,12 +100,8 @@ pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
             let truncation = Truncation {
                 time_ms: entry.time(),
                 partition: name.clone(),
-                broker: None,
-                was_leader: None,
-                old_leo: None,
                 new_leo: line.to,
-                records: None,
-                high_watermark: None,
+                ..Truncation::default()
             };
             candidates.push(Candidate {
                 truncation,

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use isrlab_sim::protocol::Profile;
+use itertools::Itertools;
 
 use crate::{Error, Result};
 
@@ -90,11 +91,10 @@ impl Build {
             _ => distribution(kafka)?,
         };
         let entries = classpath.iter().flat_map(std::env::split_paths);
-        let patches: Result<Vec<_>> = entries.map(|entry| patch(&entry)).collect();
         Ok(Build {
             version: Version::new(&name, profile)?,
             jars,
-            patches: patches?.concat(),
+            patches: entries.map(|it| patch(&it)).flatten_ok().try_collect()?,
         })
     }
 }
@@ -185,9 +185,7 @@ pub(crate) fn name(path: &Path) -> &str {
 /// Returns the entries of a folder, sorted.
 pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(folder).map_err(Error::file(folder))?;
-    let mut paths = Vec::from_iter(entries.flatten().map(|entry| entry.path()));
-    paths.sort();
-    Ok(paths)
+    Ok(entries.flatten().map(|it| it.path()).sorted().collect())
 }
 
 /// Returns a regular file, or those at any depth of a folder.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::TopicSpec;
+use itertools::Itertools;
 
 use crate::build::files;
 use crate::cards::Cards;
@@ -103,15 +104,10 @@ impl<'a> Cluster<'a> {
             self.format(id)?;
         }
         self.plan.nodes().try_for_each(|id| self.launch(id))?;
-        self.plan
-            .brokers()
-            .try_for_each(|id| self.wait_for(id, " started (kafka.server.Kafka"))?;
-        let mut topics = self
-            .plan
-            .spec
-            .topics
-            .iter()
-            .zip(&self.plan.topic_properties);
+        for id in self.plan.brokers() {
+            self.wait_for(id, " started (kafka.server.Kafka")?;
+        }
+        let mut topics = std::iter::zip(&self.plan.spec.topics, &self.plan.topic_properties);
         topics.try_for_each(|(topic, settings)| self.create_topic(topic, settings))
     }
 
@@ -252,11 +248,7 @@ impl<'a> Cluster<'a> {
 
     /// Returns the value for `bootstrap.servers`.
     pub fn servers(&self) -> String {
-        self.plan
-            .brokers()
-            .map(|id| self.address(id))
-            .collect::<Vec<_>>()
-            .join(",")
+        self.plan.brokers().map(|id| self.address(id)).join(",")
     }
 
     /// Returns the file to which a node logs.
@@ -398,12 +390,8 @@ pub fn format_log_dir(folder: &Path, id: i32) -> Result<()> {
 
 /// Returns the value for `--replica-assignment`, such as `1:2:3,2:3:1`.
 fn replica_assignment(topic: &TopicSpec) -> String {
-    let join = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(":");
-    let partitions = topic
-        .partitions
-        .iter()
-        .map(|partition| join(&partition.replicas));
-    partitions.collect::<Vec<_>>().join(",")
+    let partitions = topic.partitions.iter();
+    partitions.map(|it| it.replicas.iter().join(":")).join(",")
 }
 
 impl Drop for Cluster<'_> {

@@ -1,12 +1,12 @@
 //! Finds what became of each fault on the real cluster.
 
-use isrlab_kafka::logs::{Logs, parse_time};
+use isrlab_kafka::logs::{Logs, number_after, parse_time};
 use isrlab_sim::spec::FaultTrigger;
 
+use crate::Plan;
 use crate::driver::Applied;
 use crate::history::Observations;
 use crate::metadata::active_periods;
-use crate::{Plan, number_after};
 
 /// One occurrence of a fault, or a fault that never started.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+use isrlab_kafka::logs::number_after;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
@@ -114,7 +115,7 @@ fn check_machine(plan: &Plan) -> Result<()> {
     for program in ["java", "javac"] {
         let output = Command::new(program).arg("--version").output();
         let text = output.map(|it| it.stdout).unwrap_or_default();
-        if crate::number_after(&String::from_utf8_lossy(&text).replace('-', "."), " ") < Some(17) {
+        if number_after(&String::from_utf8_lossy(&text), " ") < Some(17) {
             return Err(Error::Invalid(format!(
                 "`{program}` is not on the PATH, or too old; install a Java Development Kit 17 or later"
             )));

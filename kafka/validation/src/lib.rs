@@ -60,12 +60,3 @@ pub fn write(path: &Path, text: &str) -> Result<()> {
     std::fs::create_dir_all(folder).map_err(Error::file(folder))?;
     std::fs::write(path, text).map_err(Error::file(path))
 }
-
-/// Returns the number that follows the first `prefix` in a log line.
-fn number_after(line: &str, prefix: &str) -> Option<i64> {
-    let rest = line.split(prefix).nth(1)?;
-    rest.split(|c: char| !c.is_ascii_digit() && c != '-')
-        .next()?
-        .parse()
-        .ok()
-}

@@ -6,6 +6,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{
     BrokerFault, BrokerSpec, ClusterSpec, ConsumerSpec, Device, Effect, ThrottleSide,
 };
+use itertools::Itertools;
 
 use crate::faults::period;
 
@@ -66,9 +67,7 @@ pub(crate) fn throttled_replicas(spec: &ClusterSpec, topic: usize) -> String {
                 None => "*".to_owned(),
             })
         });
-        let mut entries = Vec::from_iter(entries);
-        entries.dedup();
-        let list = entries.join(",");
+        let list = entries.dedup().join(",");
         (!list.is_empty()).then(|| format!("{side}.replication.throttled.replicas={list}\n"))
     };
     ThrottleSide::ALL.into_iter().filter_map(line).collect()

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use isrlab_scenarios::Scenario;
+use itertools::Itertools;
 
 use crate::limits::{starts_late, throttle_rates};
 use crate::plan::{Arrival, Plan};
@@ -109,7 +110,7 @@ impl Plan {
             self.spec.topics[topic].name,
             self.partitions
                 .partition_point(|(earlier, _)| *earlier < topic),
-            Vec::from_iter(numbers.map(|number| number.to_string())).join(" "),
+            numbers.format(" "),
         )
     }
 }

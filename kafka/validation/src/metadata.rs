@@ -1,9 +1,12 @@
 //! The leaders, replicas and ISRs of a real cluster, from the logs of its nodes. Times are milliseconds since 1970.
 
-use isrlab_kafka::logs::{Logs, NO_LEADER, parse_time};
-use isrlab_sim::protocol::Offset;
+use std::collections::BTreeMap;
 
-use crate::{Plan, number_after};
+use isrlab_kafka::logs::{Logs, NO_LEADER, number_after, parse_time};
+use isrlab_sim::protocol::Offset;
+use itertools::Itertools;
+
+use crate::Plan;
 
 /// `QuorumController` logs this when it becomes the leader of the metadata log.
 pub(crate) const BECOMES_ACTIVE: &str = "Becoming the active controller";
@@ -90,26 +93,19 @@ impl PartitionMetadata {
             .elections
             .iter()
             .filter(|one| is_ours(one.partition) && one.to.is_some());
-        let mut times = Vec::from_iter(changes.clone().filter_map(|change| change.time_ms));
-        times.extend(elections.clone().filter_map(|election| election.time_ms));
-        times.sort_unstable();
-        times.dedup();
+        // The last line of each millisecond counts.
+        let changes = BTreeMap::from_iter(changes.map(|it| (it.time_ms, it)));
+        let elections = BTreeMap::from_iter(elections.map(|it| (it.time_ms, it)));
         let mut metadata = PartitionMetadata::new(plan.replicas(partition));
-        for time_ms in times {
+        for &time_ms in changes.keys().merge(elections.keys()).dedup().flatten() {
             let mut state = PartitionState {
                 time_ms,
                 ..metadata.state().clone()
             };
-            if let Some(change) = changes
-                .clone()
-                .rfind(|change| change.time_ms == Some(time_ms))
-            {
+            if let Some(change) = changes.get(&Some(time_ms)) {
                 state.isr = change.new_isr.to_vec();
             }
-            if let Some(election) = elections
-                .clone()
-                .rfind(|election| election.time_ms == Some(time_ms))
-            {
+            if let Some(election) = elections.get(&Some(time_ms)) {
                 state.leader = election.to.filter(|&id| id != NO_LEADER);
                 state.leader_epoch = election.leader_epoch.unwrap_or(state.leader_epoch + 1);
                 let start = state.leader.map(|broker| LeaderStart {

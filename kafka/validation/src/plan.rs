@@ -14,6 +14,7 @@ use isrlab_sim::spec::{
     Node, PartitionRef, PartitionStart, Retention, Target, TimerPhases,
 };
 use isrlab_sim::{RunOptions, Simulation};
+use itertools::Itertools;
 use serde::Serialize;
 
 use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_network_fault};
@@ -476,7 +477,7 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
         format!("fault.{name}: the kind {kind:?} cannot be applied to a real cluster; {advice}\n")
     }));
     if !refused.is_empty() {
-        let accepted = Vec::from_iter(FAULT_KINDS.iter().map(|kind| kind.name())).join(", ");
+        let accepted = FAULT_KINDS.iter().map(|kind| kind.name()).join(", ");
         return Err(Error::Invalid(format!(
             "{refused}accepted are {accepted}\n\
              help: after `fuzz`, try the shrunk file, whose name lacks `.found`; after `check`, also move the steps seconds apart"

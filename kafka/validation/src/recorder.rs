@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_kafka::logs::{Author, Logs, NO_LEADER, parse_time};
+use isrlab_kafka::logs::{Author, Logs, NO_LEADER, number_after, parse_time};
 use isrlab_sim::history::Findings;
+use itertools::Itertools;
 
 use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
 use crate::metadata::{BECOMES_ACTIVE, active_periods};
 use crate::recording::{Observed, RecordedEvent, Recording, Setup};
-use crate::{Action, Plan, disturbance, number_after};
+use crate::{Action, Plan, disturbance};
 
 /// `texts` has each node and its log, in the order of the files of `logs`.
 pub(crate) fn recording(
@@ -90,7 +91,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
             .partitions
             .iter()
             .position(|it| it.name.to_string() == name);
-        for (old, new) in metadata.states.iter().zip(&metadata.states[1..]) {
+        for [old, new] in metadata.states.array_windows() {
             let mut add = |event| events.push((new.time_ms - run.window.start, event));
             if new.replicas != old.replicas {
                 let to = set(&new.replicas);
@@ -156,7 +157,7 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
     };
     let originals = BTreeSet::from_iter(records("original"));
     let copies = records("copy").count();
-    let distinct = BTreeSet::from_iter(records("copy").map(|(key, _)| key)).len();
+    let distinct = records("copy").unique_by(|(key, _)| *key).count();
     let unchanged = records("copy").filter(|it| originals.contains(it)).count();
     let first_offset = all("first").next().map_or(0, |it| it.number);
     let errors = lines(run, client_log).filter_map(|(_, line)| {

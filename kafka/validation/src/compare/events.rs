@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use isrlab_sim::spec::ClusterSpec;
-use serde_json::Value;
+use itertools::Itertools;
+use serde_json::json;
 
-use super::list;
+use super::{list, to_values};
 use crate::recording::{Observed, RecordedEvent, Values};
 
 struct Partition {
@@ -52,10 +53,7 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
         match *event {
             // Kafka 4 fences a stopped broker again when its session ends, which changes nothing.
             RecordedEvent::Fenced(broker) => {
-                let is_new = fenced.insert(broker);
-                if is_new {
-                    times.fenced.push(at_ms);
-                }
+                times.fenced.extend(fenced.insert(broker).then_some(at_ms))
             }
             RecordedEvent::Unfenced(broker) => {
                 fenced.remove(&broker);
@@ -103,51 +101,42 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
         }
     }
 
-    let mut set = |name: &str, value: Value| values.insert(name.to_owned(), value);
     let moved = partitions.iter().filter(|it| it.leaders.len() > 1);
-    set(
-        "leaders",
-        tally(moved.map(|it| list(&it.leaders, "→").replace("-1", "none"))),
-    );
     let isrs = partitions
         .iter()
         .map(|it| format!("{} of {}", list(&it.isr, ","), list(&it.replicas, ",")));
-    set("isrs_at_end", tally(isrs));
     let shrunk = partitions.iter().filter(|it| !it.removed.is_empty());
-    set(
-        "isr_removed_brokers",
-        tally(shrunk.map(|it| list(&it.removed, ","))),
-    );
-    set("isr_shrinks", times.shrinks.len().into());
-    set(
-        "isr_shrinks_by_leader",
-        times.shrinks_by_leader.len().into(),
-    );
-    set("isr_expands", times.expands.len().into());
-    set("isr_shrink_first_ms", times.shrinks.first().copied().into());
-    set("isr_expand_last_ms", times.expands.pop().into());
-    set("election_first_ms", times.elections.first().copied().into());
-    set("election_epoch_max", epoch_max.into());
+    let mut derived = json!({
+        "leaders": tally(moved.map(|it| list(&it.leaders, "→").replace("-1", "none"))),
+        "isrs_at_end": tally(isrs),
+        "isr_removed_brokers": tally(shrunk.map(|it| list(&it.removed, ","))),
+        "isr_shrinks": times.shrinks.len(),
+        "isr_shrinks_by_leader": times.shrinks_by_leader.len(),
+        "isr_expands": times.expands.len(),
+        "isr_shrink_first_ms": times.shrinks.first(),
+        "isr_expand_last_ms": times.expands.last(),
+        "election_first_ms": times.elections.first(),
+        "election_epoch_max": epoch_max,
+    });
     // The events do not show which replicas are being added, and those do not count.
     if !spec.subject().has_reassignment {
-        set("under_replicated_ms", under_replicated_ms.into());
+        derived["under_replicated_ms"] = json!(under_replicated_ms);
     }
     if !spec.profile.controller.has_zookeeper() {
-        set("brokers_fenced", times.fenced.len().into());
-        set("fenced_first_ms", times.fenced.first().copied().into());
-        set("unfenced_last_ms", times.unfenced.pop().into());
+        derived["brokers_fenced"] = json!(times.fenced.len());
+        derived["fenced_first_ms"] = json!(times.fenced.first());
+        derived["unfenced_last_ms"] = json!(times.unfenced.last());
     }
+    values.extend(to_values(derived));
     values.retain(|name, _| !observed.unrecorded.contains(name));
     values
 }
 
 /// Returns each distinct text with its number of partitions, such as `3→1 ×2; 3→2`.
-fn tally(texts: impl Iterator<Item = String>) -> Value {
-    let mut texts = Vec::from_iter(texts);
-    texts.sort();
-    let groups = texts.chunk_by(String::eq).map(|group| match group {
-        [only] => only.clone(),
-        _ => format!("{} ×{}", group[0], group.len()),
+fn tally(texts: impl Iterator<Item = String>) -> String {
+    let groups = texts.sorted().dedup_with_count().map(|group| match group {
+        (1, text) => text,
+        (count, text) => format!("{text} ×{count}"),
     });
-    list(groups, "; ").into()
+    list(groups, "; ")
 }

@@ -7,9 +7,10 @@ use isrlab_sim::history::{Findings, Timelines};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::spec::ClusterSpec;
-use serde_json::Value;
+use itertools::Itertools;
+use serde_json::{Value, json};
 
-use super::list;
+use super::{list, to_values};
 use crate::limits::{has_wide_reader, stored_records_to_read};
 use crate::recording::Values;
 
@@ -74,80 +75,20 @@ pub(crate) struct Measurements {
 
 impl Measurements {
     pub(crate) fn values(mut self, spec: &ClusterSpec, findings: &Findings) -> Values {
-        let mut values = Values::new();
-        let mut set = |name: &str, value: Value| drop(values.insert(name.to_owned(), value));
-        let mut violated = BTreeSet::new();
-        for property in findings.forbidden().map(|it| it.property) {
-            if OBSERVABLE.contains(&property) {
-                violated.insert(property.name());
-            } else {
-                set(property.name(), "violated".into());
-            }
-        }
-        set("violated", list(violated, ", ").into());
-        let Findings {
-            records,
-            reads,
-            mirrors,
-            losses,
-            ..
-        } = findings;
-        let has_loss = losses.iter().any(|loss| loss.acks == Acks::All);
-        set(
-            "loss_with_acks_all",
-            list(has_loss.then_some("some"), "").into(),
-        );
-        set(
-            "records_acked",
-            self.acks.iter().map(|it| it.records).sum::<u64>().into(),
-        );
-        set("records_lost", records.lost.into());
-        set("records_failed", records.failed.into());
-        set(
-            "records_duplicated",
-            records.duplicated.saturating_sub(mirrors.duplicated).into(),
-        );
-        set("records_missed", reads.missed.into());
-        if spec.lag.mirrors.is_empty() {
-            set("records_read_again", reads.again.into());
-        }
-        // Recordings have the time until each callback, because real clients do not see commits.
-        let wait_ms = findings.latency.max_ns / 1_000_000;
-        set("produce_wait_ms_max", wait_ms.into());
-        set("retried_errors", list(&self.errors, ", ").into());
-        set("exited_nodes", list(&self.exited, ",").into());
+        let Findings { records, reads, .. } = findings;
+        let forbidden = findings.forbidden().map(|it| it.property);
+        let (observable, others): (Vec<_>, _) = forbidden.partition(|it| OBSERVABLE.contains(it));
+        let has_loss = findings.losses.iter().any(|loss| loss.acks == Acks::All);
         // If no callback was late, the outages only waited for commits, and left no gap.
         if findings.latency.max_ns > findings.outages.threshold.as_nanos() {
             self.close_open_gaps(&findings.outages.observed, spec.end_of_load());
         }
         let gaps = longest_gaps(&self.acks, None);
-        set("ack_gap_ms_worst", gaps.last().copied().into());
-        if gaps.len() > 1 {
-            set("ack_gap_ms_best", gaps[0].into());
-        }
-        set(
-            "read_gap_ms_worst",
-            longest_gaps(&self.reads, Some(0)).pop().into(),
-        );
-
-        if spec.has_shared_limits() {
-            let early = self.acks.iter().filter(|it| it.at_ms < EARLY_MS);
-            set(
-                "records_acked_in_30s",
-                early.map(|it| it.records).sum::<u64>().into(),
-            );
-        }
         let (stored, mut read) = (stored_records_to_read(spec), 0);
         let last = self.reads.iter().find(|it| {
             read += it.records;
             (1..=read).contains(&stored)
         });
-        set(
-            "backfill_ms",
-            last.map(|it| it.at_ms - self.reads[0].at_ms).into(),
-        );
-
-        // These are distances between timestamps. They get no margin of 1 s, so their names lack the unit.
         let nearest = |distance: fn(&Rejection) -> i64| {
             self.rejections
                 .iter()
@@ -155,16 +96,40 @@ impl Measurements {
                 .filter(|ms| *ms > 0)
                 .min()
         };
-        set(
-            "timestamp_too_old_min",
-            nearest(|it| it.earliest_ms.saturating_sub(it.timestamp_ms)).into(),
-        );
-        set(
-            "timestamp_too_new_min",
-            nearest(|it| it.timestamp_ms.saturating_sub(it.latest_ms)).into(),
-        );
-        self.add_reader(spec, set);
-        values
+        let mut values = json!({
+            "violated": list(observable.iter().map(|it| it.name()).sorted().dedup(), ", "),
+            "loss_with_acks_all": if has_loss { "some" } else { "none" },
+            "records_acked": self.acks.iter().map(|it| it.records).sum::<u64>(),
+            "records_lost": records.lost,
+            "records_failed": records.failed,
+            "records_duplicated": records.duplicated.saturating_sub(findings.mirrors.duplicated),
+            "records_missed": reads.missed,
+            // Recordings have the time until each callback, because real clients do not see commits.
+            "produce_wait_ms_max": findings.latency.max_ns / 1_000_000,
+            "retried_errors": list(&self.errors, ", "),
+            "exited_nodes": list(&self.exited, ","),
+            "ack_gap_ms_worst": gaps.last(),
+            "read_gap_ms_worst": longest_gaps(&self.reads, Some(0)).last(),
+            "backfill_ms": last.map(|it| it.at_ms - self.reads[0].at_ms),
+            // These are distances between timestamps. They get no margin of 1 s, so their names lack the unit.
+            "timestamp_too_old_min": nearest(|it| it.earliest_ms.saturating_sub(it.timestamp_ms)),
+            "timestamp_too_new_min": nearest(|it| it.timestamp_ms.saturating_sub(it.latest_ms)),
+        });
+        for property in others {
+            values[property.name()] = json!("violated");
+        }
+        if spec.lag.mirrors.is_empty() {
+            values["records_read_again"] = json!(reads.again);
+        }
+        if gaps.len() > 1 {
+            values["ack_gap_ms_best"] = json!(gaps[0]);
+        }
+        if spec.has_shared_limits() {
+            let early = self.acks.iter().filter(|it| it.at_ms < EARLY_MS);
+            values["records_acked_in_30s"] = json!(early.map(|it| it.records).sum::<u64>());
+        }
+        self.add_reader(spec, |name, value| values[name] = value);
+        to_values(values)
     }
 
     /// Adds empty deliveries, so that the waits before a partition's first acknowledgement and after its last count as gaps.
@@ -229,9 +194,8 @@ fn longest_gaps(deliveries: &[Delivery], start_ms: Option<i64>) -> Vec<i64> {
             .or_insert((start_ms.unwrap_or(delivery.at_ms), 0));
         (*last, *longest) = (delivery.at_ms, (delivery.at_ms - *last).max(*longest));
     }
-    let mut gaps = Vec::from_iter(partitions.values().map(|(_, longest)| *longest));
-    gaps.sort_unstable();
-    gaps
+    let gaps = partitions.values().map(|(_, longest)| *longest);
+    gaps.sorted().collect()
 }
 
 #[cfg(test)]

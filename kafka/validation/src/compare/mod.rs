@@ -14,6 +14,7 @@ use isrlab_runner::parallel;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
 use serde_json::Value;
 
 use crate::Result;
@@ -141,8 +142,8 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
         }
     });
     let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
-    let parts = ranges.chain(texts.into_iter().take(TEXTS_MAX)).chain(more);
-    let (real, simulated) = (text(real), Vec::from_iter(parts).join(" or "));
+    let mut parts = ranges.chain(texts.into_iter().take(TEXTS_MAX)).chain(more);
+    let (real, simulated) = (text(real), parts.join(" or "));
     let origin = (origin_ms > 0.0).then(|| format!(" after {} s", origin_ms / 1e3));
     Row {
         name: name.to_owned() + &origin.unwrap_or_default(),
@@ -152,6 +153,11 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
         width,
         agrees,
     }
+}
+
+/// Converts a JSON object.
+fn to_values(object: Value) -> Values {
+    serde_json::from_value(object).expect("it is an object")
 }
 
 /// Joins the items with `separator`, or returns `none`.

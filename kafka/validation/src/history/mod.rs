@@ -21,6 +21,7 @@ use isrlab_sim::protocol::log::History;
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Offset, ProduceError, TermId};
 use isrlab_sim::spec::{Command, Effect, ManualElection};
+use itertools::{Itertools, chain};
 
 use crate::clients::{ClientEvent, ClientOutput};
 use crate::metadata::{LeaderStart, PartitionMetadata, PartitionState};
@@ -221,7 +222,7 @@ impl<'a> PartitionHistory<'a> {
 
         self.now = self.run.window.end;
         let replica = self.replica(self.metadata.latest_leader().broker);
-        self.set_log(replica.broker, &leader_log, TRUNCATION);
+        self.set_log(replica.broker, &leader_log);
         self.emit(Change::Role(LocalRoleChange {
             partition: self.partition,
             broker: replica.broker,
@@ -229,7 +230,7 @@ impl<'a> PartitionHistory<'a> {
             ..LocalRoleChange::default()
         }));
         for (&broker, keys) in &final_keys {
-            self.set_log(broker, keys, TRUNCATION);
+            self.set_log(broker, keys);
             self.emit(RecordEvent::HighWatermark {
                 from: None,
                 replica: self.replica(broker),
@@ -394,24 +395,15 @@ impl<'a> PartitionHistory<'a> {
             states,
             leader_starts,
         } = self.metadata;
-        let changes = states.iter().zip(&states[1..]);
-        let mut steps =
-            Vec::from_iter(changes.map(|(old, new)| (new.time_ms, Step::Changed(old, new))));
-        steps.extend(
-            leader_starts
-                .iter()
-                .map(|start| (start.time_ms, Step::Led(*start))),
-        );
-        steps.extend(
-            self.disk_losses()
-                .map(|(time_ms, broker)| (time_ms, Step::DiskLost(broker))),
-        );
-        steps.extend(
-            dropped
-                .iter()
-                .map(|copy| (self.held_at(copy), Step::Written(*copy))),
-        );
-        steps.sort_by_key(|(time_ms, _)| *time_ms);
+        let changes = states
+            .array_windows()
+            .map(|[old, new]| (new.time_ms, Step::Changed(old, new)));
+        let starts = leader_starts.iter().map(|it| (it.time_ms, Step::Led(*it)));
+        let losses = self.disk_losses().map(|(at, id)| (at, Step::DiskLost(id)));
+        let writes = dropped
+            .iter()
+            .map(|it| (self.held_at(it), Step::Written(*it)));
+        let steps = chain!(changes, starts, losses, writes).sorted_by_key(|(time_ms, _)| *time_ms);
 
         let (mut state, mut leader) = (&states[0], leader_starts[0]);
         self.emit(Change::Election(self.election(leader.broker)));
@@ -480,7 +472,7 @@ impl<'a> PartitionHistory<'a> {
         if let Some(leader) = old.leader.filter(keeps_or_retires) {
             let log = self.logs[&leader].clone();
             for &joined in new.isr.iter().filter(|id| !old.isr.contains(id)) {
-                self.set_log(joined, &log, TRUNCATION);
+                self.set_log(joined, &log);
             }
         }
         for &removed in old.replicas.iter().filter(|id| !new.replicas.contains(id)) {
@@ -571,13 +563,13 @@ impl<'a> PartitionHistory<'a> {
                 age_ns: 0,
             });
         }
-        self.set_log(broker, &log, TRUNCATION);
+        self.set_log(broker, &log);
     }
 
-    fn set_log(&mut self, broker: i32, keys: &[Key], reason: Removal) {
+    fn set_log(&mut self, broker: i32, keys: &[Key]) {
         let pairs = self.logs[&broker].iter().zip(keys);
         let common = pairs.take_while(|(old, new)| old == new).count();
-        self.truncate(broker, common, reason);
+        self.truncate(broker, common, TRUNCATION);
         for (offset, &key) in (common as Offset..).zip(&keys[common..]) {
             let (replica, span) = (self.replica(broker), self.span(offset, key));
             let event = match self.first_append(offset, key) {
