@@ -154,9 +154,13 @@ fn every_case_can_be_traced() {
     for path in scenarios(cases::FOLDER).iter().filter(|it| must_pass(it)) {
         let scenario = Scenario::from_path(path, false).unwrap();
         for profile in scenario.profiles() {
+            // Seconds of fetches for thousands of partitions take too long to print.
+            let topics = scenario.cluster_spec(profile).unwrap().topics;
+            let is_large = topics.iter().any(|it| it.partitions.len() > 1_000);
+            let end = if is_large { "1ms" } else { "3s" };
             let (path, profile) = (path.to_str().unwrap(), profile.name());
             Lab::new()
-                .run(&["trace", path, "--to", "3s", "--profile", profile])
+                .run(&["trace", path, "--to", end, "--profile", profile])
                 .code(0);
         }
     }
