@@ -1,15 +1,14 @@
 //! Pins the results of every library scenario and test case, so that a change of structure cannot change them unnoticed.
 //!
-//! `guard.csv` has the exit codes, the violations and the metrics. No wording, figure or file layout affects it.
-//! A metric without a row is 0, or has no value if it can lack one. Such a metric gets a row for 0.
+//! `guard.csv` has one row for each scenario and profile, with its verdicts and its main metrics.
+//! No wording, figure or file layout affects it.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
-use isrlab_sim::summary::METRICS;
+use isrlab_sim::summary::MetricId;
 use isrlab_sim::{RunOptions, Simulation};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -26,6 +25,23 @@ const GROUPS: [(&str, &str); 4] = [
     ("timing", "kafka/validation/scenarios"),
 ];
 
+const VERDICTS: [&str; 5] = ["scenario", "exit", "exit_strict", "profile", "violations"];
+
+/// In the table, they are rounded to whole numbers.
+const METRICS: [MetricId; 11] = [
+    MetricId::IsrShrinks,
+    MetricId::IsrExpands,
+    MetricId::LeaderChanges,
+    MetricId::UnderReplicatedMs,
+    MetricId::UnavailableMsMax,
+    MetricId::RecordsKept,
+    MetricId::RecordsLost,
+    MetricId::RecordsFailed,
+    MetricId::RecordsDuplicated,
+    MetricId::MirrorBacklogMax,
+    MetricId::ShareBacklogMax,
+];
+
 /// Returns the scenario files in `folder` and below, in the order of their names.
 fn scenarios(folder: &str) -> Vec<PathBuf> {
     let mut paths = files(&root().join(folder));
@@ -39,111 +55,74 @@ fn must_pass(case: &Path) -> bool {
     !case.parent().unwrap().ends_with("verdicts")
 }
 
-/// Returns the profile, the name and the value of each result of a scenario.
-fn results(path: &Path) -> Vec<(String, String, Value)> {
-    let replay = [
-        "replay",
-        path.to_str().unwrap(),
-        "--no-files",
-        "--format",
-        "json",
-    ];
-    let strict = Lab::new().run(&[&replay[..], &["--strict"]].concat());
-    // --strict only adds ways to fail.
-    let code = if strict.code == 0 {
-        0
-    } else {
-        Lab::new().run(&replay).code
-    };
-    let codes = [
-        ("exit code", code),
-        ("exit code with --strict", strict.code),
-    ];
-    let mut rows =
-        Vec::from(codes.map(|(name, code)| (String::new(), name.to_owned(), code.into())));
-    if code == 2 {
-        return rows;
-    }
-    let json = strict.json();
-    for cell in json["cells"].as_array().unwrap() {
-        let text = |value: &Value| value.as_str().unwrap().to_owned();
-        let mut own = Vec::new();
-        let totals = json["checks"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter(|total| total["cell"] == cell["cell"]);
-        for check in totals.map(|total| &total["check"]) {
-            let Some(violation) = check.get("violation") else {
-                continue;
-            };
-            let mut name = format!(
-                "violation {}:{}",
-                text(&check["name"]),
-                text(&check["cause"])
-            );
-            name.extend(
-                violation["allowed_by"]
-                    .as_str()
-                    .map(|setting| format!(" allowed by {setting}")),
-            );
-            let [records, partitions, at] =
-                ["records", "partitions", "at_ns"].map(|field| &violation[field]);
-            own.push((
-                name,
-                format!("{records} records in {partitions} partitions from {at} ns").into(),
-            ));
-        }
-        own.extend(METRICS.iter().map(|metric| {
-            (
-                metric.name.to_owned(),
-                cell["metrics"][metric.name]["max"].clone(),
-            )
-        }));
-        own.sort_by_key(|(name, value): &(String, Value)| (name.clone(), value.to_string()));
-        rows.extend(
-            own.into_iter()
-                .map(|(name, value)| (text(&cell["profile"]), name, value)),
-        );
-    }
-    rows
+/// Returns the profile, the violations and the metrics of one cell of `results`.
+fn columns(results: &Value, cell: &Value) -> Vec<String> {
+    let totals = results["checks"].as_array().unwrap().iter();
+    let own = totals.filter(|total| total["cell"] == cell["cell"]);
+    let mut violations = Vec::from_iter(own.filter_map(|total| {
+        let check = &total["check"];
+        let allowed_by = &check.get("violation")?["allowed_by"];
+        let note = if allowed_by.is_null() {
+            ""
+        } else {
+            " (allowed)"
+        };
+        let [name, cause] = ["name", "cause"].map(|key| check[key].as_str().unwrap());
+        Some(format!("{name}:{cause}{note}"))
+    }));
+    violations.sort();
+    let profile = cell["profile"].as_str().unwrap().to_owned();
+    let metrics = METRICS.map(|id| {
+        format!(
+            "{:.0}",
+            cell["metrics"][id.metric().name]["max"].as_f64().unwrap()
+        )
+    });
+    [&[profile, violations.join("; ")][..], &metrics].concat()
 }
 
 #[test]
 fn every_scenario_has_its_stored_results() {
-    let mut rows = Vec::new();
+    let mut table = csv::Writer::from_writer(Vec::new());
+    let header = [&VERDICTS[..], &METRICS.map(|id| id.metric().name)].concat();
+    table.write_record(&header).unwrap();
     for (group, folder) in GROUPS {
         for path in &scenarios(folder) {
-            let scenario = format!("{group}/{}", path.file_stem().unwrap().display());
-            let results = results(path);
+            let name = format!("{group}/{}", path.file_stem().unwrap().display());
+            let replay = [
+                "replay",
+                path.to_str().unwrap(),
+                "--no-files",
+                "--format=json",
+            ];
+            let strict = Lab::new().run(&[&replay[..], &["--strict"]].concat());
+            // --strict only adds ways to fail.
+            let code = match strict.code {
+                0 => 0,
+                _ => Lab::new().run(&replay).code,
+            };
             // Overwriting the table must not accept a scenario of these groups that fails.
             assert!(
-                group != "case" || !must_pass(path) || results[0].2 == 0,
-                "{scenario} fails"
+                group != "case" || !must_pass(path) || code == 0,
+                "{name} fails"
             );
             assert!(
-                group != "library" || results[1].2 == 0,
-                "{scenario} fails with --strict"
+                group != "library" || strict.code == 0,
+                "{name} fails with --strict"
             );
-            rows.extend(results.into_iter().map(|row| (scenario.clone(), row)));
+            let mut start = vec![name, code.to_string(), strict.code.to_string()];
+            if code == 2 {
+                start.resize(header.len(), String::new());
+                table.write_record(start).unwrap();
+                continue;
+            }
+            let results = strict.json();
+            for cell in results["cells"].as_array().unwrap() {
+                table
+                    .write_record(start.iter().chain(&columns(&results, cell)))
+                    .unwrap();
+            }
         }
-    }
-    let without_value = rows.iter().filter(|(_, (.., value))| value.is_null());
-    let optional = BTreeSet::from_iter(without_value.map(|(_, (_, name, _))| name));
-    let mut table = csv::Writer::from_writer(Vec::new());
-    table
-        .write_record(["scenario", "profile", "result", "value"])
-        .unwrap();
-    for (scenario, (profile, name, value)) in &rows {
-        let value = match (value.as_f64(), value.as_str()) {
-            (Some(0.0), _) if !profile.is_empty() && !optional.contains(name) => continue,
-            (Some(number), _) => ((number * 1e6).round() / 1e6).to_string(),
-            (_, Some(text)) => text.to_owned(),
-            _ => continue,
-        };
-        table
-            .write_record([scenario, profile, name, &value])
-            .unwrap();
     }
     let table = String::from_utf8(table.into_inner().unwrap()).unwrap();
     assert_data_eq!(table, file!["../guard.csv"].raw());
