@@ -50,10 +50,7 @@ pub mod check {
 /// The events of a run, for [`Scenario::observe`]. Start at [`Observer`](event::Observer).
 pub mod event {
     pub use isrlab_sim::engine::{SimDuration, SimTime};
-    pub use isrlab_sim::event::{
-        AbstractState, Allowance, Batch, Condition, Evidence, RecordEvent, Removal, Replica,
-        Resource, Span, Status, Stream, Utilisation, *,
-    };
+    pub use isrlab_sim::event::*;
     pub use isrlab_sim::history::HistoryChecker;
     pub use isrlab_sim::spec::Node;
 }

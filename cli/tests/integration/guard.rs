@@ -61,12 +61,8 @@ fn columns(results: &Value, cell: &Value) -> Vec<String> {
     let own = totals.filter(|total| total["cell"] == cell["cell"]);
     let mut violations = Vec::from_iter(own.filter_map(|total| {
         let check = &total["check"];
-        let allowed_by = &check.get("violation")?["allowed_by"];
-        let note = if allowed_by.is_null() {
-            ""
-        } else {
-            " (allowed)"
-        };
+        let allowed_by = check.get("violation")?["allowed_by"].as_str();
+        let note = allowed_by.map_or(String::new(), |it| format!(" allowed by {it}"));
         let [name, cause] = ["name", "cause"].map(|key| check[key].as_str().unwrap());
         Some(format!("{name}:{cause}{note}"))
     }));

@@ -229,13 +229,14 @@ fault = [
 
 #[test]
 fn an_incident_names_only_the_faults_that_touch_its_partition() {
-    let lab = Lab::new();
-    let scenario = include_str!("../../../scenarios/tests/cases/clients/innocent-fault.toml");
-    lab.write("case.toml", scenario);
-    lab.run_line("isrlab replay case.toml --out a").code(0);
-    let table = lab.read("a/incidents.csv");
-    assert!(table.contains("during fault slow"), "{table}");
-    assert!(!table.contains("innocent"), "{table}");
+    let lab = crate::cases::lab();
+    for case in ["innocent-fault", "innocent-producer"] {
+        lab.run_line(&format!("isrlab replay {case}.toml --out {case}"))
+            .code(0);
+        let table = lab.read(&format!("{case}/incidents.csv")).replace(case, "");
+        assert!(table.contains("during fault slow"), "{table}");
+        assert!(!table.contains("innocent"), "{table}");
+    }
 }
 
 #[test]

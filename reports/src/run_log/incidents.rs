@@ -272,13 +272,21 @@ impl RunLog {
             if let Some(impact) = last_harm {
                 impact.is_open = summary.history.open_outages.contains(&index);
             }
+            let is_other = |node: &Node| match node {
+                Node::Broker(id) => !name.brokers.contains(id),
+                Node::Client(client) => !spec
+                    .producers
+                    .iter()
+                    .any(|it| it.name == *client && spec.topics[it.topic].name == name.topic),
+                Node::Controller => false,
+            };
             for mut episode in own {
                 let restart = mirror_fault(&episode.impact, index, faults);
                 let blocked = blocked.get(&(&name.topic, episode.leaders[0]));
                 explain(
                     &mut episode,
                     index,
-                    &name.brokers,
+                    &is_other,
                     oversized.contains(&name.topic),
                     summary,
                     faults,
@@ -479,10 +487,11 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
 ///
 /// `faults` has the name and the occurrences of each fault. `blocked` has the outages of the topic's
 /// partitions with the same leader. `is_oversized` is whether the topic is in [`oversized_topics`].
+/// `is_other` is as in [`Scope::affects_partition`].
 fn explain(
     episode: &mut Episode,
     partition: PartitionIndex,
-    replicas: &[i32],
+    is_other: &dyn Fn(&Node) -> bool,
     is_oversized: bool,
     summary: &RunSummary,
     faults: &[(&String, Vec<Occurrence>)],
@@ -534,7 +543,7 @@ fn explain(
         // A fault elsewhere can fill a resource or a buffer that partitions share.
         let is_shared = full.is_some() || is_blocked;
         let is_suspect = |it: &Occurrence| {
-            overlaps(&it.period) && (is_shared || it.scope.affects_partition(partition, replicas))
+            overlaps(&it.period) && (is_shared || it.scope.affects_partition(partition, is_other))
         };
         let faults = faults
             .iter()
@@ -558,7 +567,7 @@ fn explain(
         }
         impact.reasons.splice(0..0, full.into_iter().chain(faults));
         if has_long_wait && ends.is_empty() && impact.reasons.is_empty() {
-            impact.reasons.push(likely_reason(summary, replicas));
+            impact.reasons.push(likely_reason(summary, is_other));
         }
     }
     for end in ends {
@@ -584,10 +593,10 @@ fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
 
 /// A new leader epoch makes a follower forget its lag, so its throttle applies even in the ISR.
 /// The summary does not have the times of a throttle.
-fn likely_reason(summary: &RunSummary, replicas: &[i32]) -> Reason {
+fn likely_reason(summary: &RunSummary, is_other: &dyn Fn(&Node) -> bool) -> Reason {
     let throttles = summary.throttled.iter();
-    let throttles =
-        throttles.filter(|it| it.side == ThrottleSide::Follower && replicas.contains(&it.broker));
+    let throttles = throttles
+        .filter(|it| it.side == ThrottleSide::Follower && !is_other(&Node::Broker(it.broker)));
     match throttles.max_by_key(|it| it.limited_ns) {
         Some(it) => Reason::Throttle(it.broker),
         None => Reason::Unknown,

@@ -146,7 +146,8 @@ fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
 
 fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Sync)) -> Report {
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
-    let mut folder = Folder::claim(lab.path(), Manifest::of(plan, String::new()), false).unwrap();
+    let mut folder =
+        Folder::claim(lab.path(), Manifest::of(plan, plan.replay_command()), false).unwrap();
     let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
     let is_replay = plan.kind == CommandKind::Replay;
     let identity = if is_replay {

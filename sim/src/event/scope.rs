@@ -45,14 +45,17 @@ impl Scope {
         }
     }
 
-    /// Whether the fault can affect the writes to a partition. `replicas` are its broker ids.
-    pub fn affects_partition(&self, partition: PartitionIndex, replicas: &[i32]) -> bool {
-        let is_other = |node: &Node| matches!(node, Node::Broker(id) if !replicas.contains(id));
+    /// Whether the fault can affect the writes to a partition. `is_other` is true of the nodes that take no part in them.
+    pub fn affects_partition(
+        &self,
+        partition: PartitionIndex,
+        is_other: impl Fn(&Node) -> bool,
+    ) -> bool {
         match self {
             Scope::Cluster => true,
-            Scope::Brokers(ids) => ids.iter().any(|id| replicas.contains(id)),
+            Scope::Brokers(ids) => ids.iter().any(|&id| !is_other(&Node::Broker(id))),
             Scope::Links { from, to, .. } => {
-                !from.iter().chain(to).any(|it| it.iter().all(is_other))
+                !from.iter().chain(to).any(|it| it.iter().all(&is_other))
             }
             Scope::Partitions(all) | Scope::Reader(all) => all.contains(&partition),
         }

@@ -4,8 +4,8 @@
 //! depend on the Kafka version or on several sections together, and faults that a program has built.
 
 use super::{
-    BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkSpec, Node,
-    REPLICAS_MAX, Target,
+    BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkSet, LinkSpec,
+    Node, REPLICAS_MAX, Target,
 };
 use crate::protocol::profile::FetchSizeRule;
 
@@ -34,7 +34,7 @@ impl ClusterSpec {
                 .into_iter()
                 .flat_map(|it| it.targets.keys());
             let (message, accepted) = if let Some(key) = zero_key(&fault.effect) {
-                (format!("has 0 for `{key}`"), "1 or more")
+                (format!("has no `{key}`"), "a value that is not 0 or empty")
             } else if !self.has_targets_of(fault) {
                 (
                     "has a target that does not exist".to_owned(),
@@ -146,12 +146,31 @@ impl ClusterSpec {
     }
 }
 
-/// Returns the key of a count that is 0, and must not be.
+/// Returns the key of a value that is 0 or empty, and must not be.
 fn zero_key(effect: &Effect) -> Option<&'static str> {
+    use {BrokerFault::*, Effect::*};
     match effect {
-        Effect::Links(_, Impairment::Loss(0), _) => Some("one.in"),
-        Effect::Admin(Command::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
-        Effect::Admin(Command::Reassign(it)) if it.concurrency == Some(0) => Some("concurrency"),
+        Links(..)
+        | Hold(..)
+        | Controller(..)
+        | ShareWrites(..)
+        | Brokers(_, Pause(_) | DiskDelay { .. } | Limit(..) | MetadataDelay(_))
+            if effect.length().is_zero() =>
+        {
+            Some("for")
+        }
+        Links(_, Impairment::Delay(extra), _) | Brokers(_, DiskDelay { extra, .. })
+            if extra.is_zero() =>
+        {
+            Some("extra")
+        }
+        Links(_, Impairment::Loss(0), _) => Some("one.in"),
+        Links(LinkSet::Between { from, .. }, ..) if from.is_empty() => Some("from"),
+        Brokers(_, Throttle(rates)) if rates.is_empty() => Some("rates"),
+        Admin(Command::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
+        Admin(Command::Reassign(it)) if it.concurrency == Some(0) && !it.targets.is_empty() => {
+            Some("concurrency")
+        }
         _ => None,
     }
 }

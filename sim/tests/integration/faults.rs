@@ -273,5 +273,6 @@ fn a_fault_without_its_target_or_with_a_zero_count_is_refused() {
     }
     let loss = Effect::Links(LinkSet::Connections(None, None), Impairment::Loss(0), ms(5));
     assert!(error(loss).unwrap().contains("`one.in`"));
+    assert!(error(pause(1, 1_000, 0).effect).unwrap().contains("`for`"));
     assert_eq!(error(stop(1, Stop::Crash, None)), None);
 }
