@@ -12,6 +12,7 @@
 //!
 //! Broker 1 is the leader, and "the follower" is broker 2. The *lag time* is `replica.lag.time.max.ms`. Offsets are
 //! distances below the leader's log end offset: 0 is the log end, and a larger value is further behind.
+//! An action names a slot, so broker 2 is 1. A state numbers only the followers, so there it is 0.
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::{Property, Subject};
@@ -60,6 +61,7 @@ pub const STAYS_IN_ISR: &Counter = &Counter {
 pub const G1: &Counter = &Counter {
     info: shared(Property::G1).given("broker 2 is in the ISR"),
     update: |step| {
+        // These are distances, so a larger one is further behind.
         let lacks_committed = step.follower().actual_leo > step.after.high_watermark;
         step.ticks_while(lacks_committed).given(step.in_isr())
     },
@@ -304,7 +306,7 @@ const COMMITS_ALONE: &Counter = &Counter {
     is_optional: true,
     applies: Setting::may_stop,
     update: |step| {
-        let is_alone = step.after.isr == 1;
+        let is_alone = step.after.isr.count_ones() == 1;
         step.ticks_while(is_alone && step.after.high_watermark > 0)
             .given(is_alone)
     },

@@ -2,8 +2,8 @@
 //!
 //! The doc comment of a variant is its text in the scenario reference. It has these keywords:
 //!
-//! - `x-requires` and `x-allows` list its keys in a `[[fault]]` table. The loader, the JSON Schema,
-//!   the fuzzer and the playground's editor follow them.
+//! - `x-requires` and `x-allows` list its keys in a `[[fault]]` table. The loader, the JSON Schema
+//!   and the playground's editor follow them. The fuzzer does so only for the common keys.
 //! - `x-clause` and `x-symptom` are optional; see [`FaultKind::clause`] and [`FaultKind::symptom`].
 
 use std::fmt;

@@ -61,7 +61,7 @@ pub(crate) struct Cluster {
     operators: BTreeMap<u32, Operator>,
     /// The replicas that a `fetcher-stall` without an end still stops, each with that fault.
     stalls: Vec<(u32, Host)>,
-    /// A broker has been paused, so events may have to wait. An ISR check clears it once none has to.
+    /// True while a pause may defer events. `repeat_isr_check` resets it.
     has_paused: bool,
     /// When the latest fault or step of an operation began.
     last_fault: Option<SimTime>,
@@ -74,8 +74,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Runs under load, to the end of the duration. Returns how and when it stopped.
     ///
-    /// A sample comes before the events of its time. The loop calls `keep_going` regularly with the
-    /// virtual time, and stops if that returns `false`.
+    /// It handles the events before the time of the next sample, and then takes that sample. It calls
+    /// `keep_going` regularly with the virtual time, and stops if that returns `false`.
     pub(crate) fn run(
         &mut self,
         options: &RunOptions,
@@ -148,6 +148,7 @@ impl Cluster {
         if let Scheduled::IsrCheck(broker) = *event {
             self.repeat_isr_check(broker);
         }
+        // `defer` also reports the arrival of a message.
         if (self.has_paused || self.environment.monitor.interest.messages)
             && self.defer(*event, observer)
         {

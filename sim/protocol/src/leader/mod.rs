@@ -6,12 +6,13 @@
 //! - [`PartitionLeader::append`] adds a producer's records to the log.
 //! - [`PartitionLeader::fetch`] learns how much a follower has. That can let it join the ISR.
 //! - [`PartitionLeader::check_isr`] removes the followers that have not been caught up for too long.
+//!   A broker does this in two parts, because the controller must agree (`node/broker/isr.rs`).
 //!
 //! Each step can raise the high watermark. The rules that differ between Kafka versions are in
 //! [`crate::membership`]. The simulator and the ISR model both run this code.
 //!
 //! A *slot* is the index of a replica within its partition. A *proposal* is an ISR change that the
-//! controller has not approved yet (KIP-497). The *committed* ISR does not include that change.
+//! controller has not approved yet (KIP-497). Kafka calls the ISR without that change the *committed* ISR.
 
 mod custom_rule;
 mod proposal;
@@ -56,7 +57,7 @@ pub struct PartitionLeader<const R: usize> {
     replicas: ReplicaSet,
     /// Replicas that a proposed change adds. They already count for the high watermark.
     joining: ReplicaSet,
-    /// Replicas that the controller would accept into the ISR (KIP-841). This is not the ELR.
+    /// Replicas that the controller would accept into the ISR (KIP-841).
     eligible: ReplicaSet,
     /// This broker's position in the partition's assignment.
     slot: u8,

@@ -66,7 +66,7 @@ impl CaughtUpRule {
         }
     }
 
-    /// Writes the fields that this rule reads. Returns whether the follower is or was caught up.
+    /// Stores the result, and what the next test needs. Returns whether the follower is or was caught up.
     #[inline]
     pub(crate) fn record(
         self,

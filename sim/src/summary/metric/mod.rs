@@ -341,7 +341,9 @@ pub struct Metric {
     pub needs: Component,
     /// Whether real runs measure it.
     pub on_real_brokers: OnRealBrokers,
+    /// If a run does not meet it, expectations on the metric are not tested.
     premise: Premise,
+    /// Computes the value, with the functions in `read.rs`.
     read: fn(&RunSummary) -> Option<Reading>,
     /// The description for users, in whole sentences.
     pub doc: &'static str,

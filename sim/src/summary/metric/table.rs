@@ -35,6 +35,7 @@ macro_rules! metrics {
     };
 }
 
+// id, name, label, unit, over_seeds, read_at, needs, on_real_brokers, premise, read, doc
 metrics! {
     IsrShrinks, "isr_shrinks", Some("IsrShrinks"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |s| count(s.isr_shrinks),
