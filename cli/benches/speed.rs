@@ -258,7 +258,9 @@ fn main() -> Result<()> {
     if let Some(baseline) = options.baseline.map(|path| checkouts[0].join(path)) {
         header += " baseline CPU s | baseline MB | times as fast |";
         if baseline.is_dir() {
-            cargo(&baseline, "build --release")?;
+            if !rows.is_empty() {
+                cargo(&baseline, "build --release")?;
+            }
             programs.push(baseline.join("target/release/isrlab"));
             checkouts.push(baseline);
         } else if baseline.is_file() && !options.builds {

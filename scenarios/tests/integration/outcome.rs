@@ -17,7 +17,9 @@ pub(crate) fn spec(text: &str) -> ClusterSpec {
 pub(crate) fn simulate(spec: &ClusterSpec, seed: u64, observer: &mut dyn Observer) -> RunSummary {
     let mut simulation = Simulation::new(spec, seed).unwrap();
     let result = simulation.run(&RunOptions::default(), observer, &mut |_| true);
-    result.expect(spec.profile.name()).1
+    result
+        .unwrap_or_else(|error| panic!("{}: {error:?}", spec.profile.name()))
+        .1
 }
 
 /// Runs a scenario with its own sampling, and returns a verdict for each expectation that applies.
@@ -30,7 +32,7 @@ pub(crate) fn evaluate(
     let mut observer = ExpectationObserver::new(scenario, profile);
     let sample_every = Some(scenario.sample_every());
     let result = simulation.run(&RunOptions { sample_every }, &mut observer, &mut |_| true);
-    let (_, summary) = result.expect(scenario.name());
+    let (_, summary) = result.unwrap_or_else(|error| panic!("{}: {error:?}", scenario.name()));
     let verdicts = scenario.evaluate(profile, &observer, &summary);
     (summary, verdicts)
 }

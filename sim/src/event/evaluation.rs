@@ -61,7 +61,7 @@ impl Evaluations {
     }
 
     /// Returns `None` if the property was never evaluated. The cause of a violation is only the first guess;
-    /// [`Findings::violations`](super::Findings::violations) has the confirmed ones.
+    /// [`Findings::violations`](crate::history::Findings::violations) has the confirmed ones.
     pub fn get(&self, property: Property) -> Option<Evaluation> {
         let held = self.held.contains(property).then_some(Evaluation::Held);
         self.not_held.get(&property).copied().or(held)

@@ -43,7 +43,7 @@ pub enum ReadAt {
     Settled,
 }
 
-/// The totals of one settled run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
+/// The totals of one settled run. All times are virtual. [`METRICS`] describes most fields
 /// for users.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct RunSummary {
@@ -52,9 +52,9 @@ pub struct RunSummary {
     /// The outcomes of records, the waits of clients and the violated properties.
     pub history: Findings,
     /// By partition; empty unless
-    /// [`checks_properties`](super::ClusterSpec::checks_properties) is set.
+    /// [`checks_properties`](crate::spec::ClusterSpec::checks_properties) is set.
     pub properties: Vec<PropertyHistory>,
-    /// In the order of [`invariants`](super::ClusterSpec::invariants).
+    /// In the order of [`invariants`](crate::spec::ClusterSpec::invariants).
     pub invariants: Vec<InvariantResult>,
     /// The operations that began, in the order of their faults.
     pub operations: Vec<OperationSummary>,
