@@ -18,8 +18,8 @@ const GENERATIONS: &str = "replication --replicas 2 --log-size 2 --profile trunc
 #[test]
 fn monotone_lag_can_be_required_alone() {
     let check = |rest| run(&format!("mirror-lag --allow all --require monotone {rest}")).0;
-    assert_eq!(check("--profile jira --condition no-fault"), 0);
-    assert_eq!(check("--profile jira --condition restart"), 1);
+    assert_eq!(check("--profile proposed-14112 --condition no-fault"), 0);
+    assert_eq!(check("--profile proposed-14112 --condition restart"), 1);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn no_result_depends_on_threads_or_the_clock() {
     for check in [
         GENERATIONS,
         timestamps,
-        "mirror-lag --records 1 --profile jira",
+        "mirror-lag --records 1 --profile proposed-14112",
         "share-lag --records 1 --profile kip-1226",
         isr,
     ] {
@@ -226,7 +226,7 @@ fn every_check_prints_the_same_json() {
     for check in [
         "replication --replicas 2 --profile kip-101",
         "timestamps --records 1 --profile kafka-4.0",
-        "mirror-lag --records 1 --profile jira --condition no-fault",
+        "mirror-lag --records 1 --profile proposed-14112 --condition no-fault",
         "share-lag --records 1 --profile kip-1226 --condition no-fault",
         "isr --followers 1 --lag 2 --gap 1 --start established --profile pre-4485",
     ] {
@@ -296,7 +296,7 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     assert_eq!(xml.matches("<error ").count(), 1);
     for check in [
         "timestamps --records 1",
-        "mirror-lag --records 1 --profile jira",
+        "mirror-lag --records 1 --profile proposed-14112",
         "isr --profile post-4485 --followers 1",
     ] {
         let (_, xml) = write(check);
@@ -331,9 +331,9 @@ fn every_counterexample_is_written_in_each_format() {
     let expected = ["strong-isr", "weak-isr"]
         .map(|claim| ["json", "txt"].map(|ending| format!("kip-101-{claim}.{ending}")));
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
-    let one = "mirror-lag --records 2 --profile jira --condition source-recreated --property never-negative";
-    let expected =
-        ["json", "txt"].map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
+    let one = "mirror-lag --records 2 --profile proposed-14112 --condition source-recreated --property never-negative";
+    let expected = ["json", "txt"]
+        .map(|ending| format!("proposed-14112-source-recreated-never-negative.{ending}"));
     assert_eq!(files(one), expected);
 }
 
@@ -350,7 +350,7 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
-    let line = "mirror-lag --records 2 --condition no-fault --profile jira --profile last-polled";
+    let line = "mirror-lag --records 2 --condition no-fault --profile proposed-14112 --profile last-polled";
     let (_, _, progress) = run(line);
     assert!(progress.contains("2 of 2 searches: ended, "), "{progress}");
     assert_eq!(progress.matches("ended").count(), 1, "{progress}");
@@ -413,15 +413,16 @@ fn a_counterexample_reads_as_a_story() {
         text.contains("the records below offset 2 are deleted"),
         "{text}"
     );
-    let (code, text, _) =
-        run("mirror-lag --records 2 --profile jira --condition source-recreated --show ends");
+    let (code, text, _) = run(
+        "mirror-lag --records 2 --profile proposed-14112 --condition source-recreated --show ends",
+    );
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("The lag is -1"), "{text}");
 }
 
 #[test]
 fn a_counterexample_of_a_lag_is_shown_but_cannot_be_saved() {
-    let line = "mirror-lag --profile jira --condition restart --save run.toml --property";
+    let line = "mirror-lag --profile proposed-14112 --condition restart --save run.toml --property";
     let (code, text, error) = run(&format!("{line} reaches-zero"));
     assert_eq!(code, 1, "{text}");
     assert!(

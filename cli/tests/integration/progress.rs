@@ -22,7 +22,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             "--records",
             "2",
             "--profile",
-            "jira",
+            "proposed-14112",
             "--condition",
             "no-fault",
         ],

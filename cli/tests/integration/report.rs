@@ -64,7 +64,13 @@ fn a_check_leaves_a_folder_and_its_report() {
             "--condition",
             "create-time",
         ],
-        &["mirror-lag", "--profile", "jira", "--condition", "no-fault"],
+        &[
+            "mirror-lag",
+            "--profile",
+            "proposed-14112",
+            "--condition",
+            "no-fault",
+        ],
         &[
             "share-lag",
             "--profile",

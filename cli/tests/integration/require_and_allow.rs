@@ -177,7 +177,7 @@ fn a_bound_alone_expects_only_the_documented_violations() {
     for (bound, profile) in [
         ("isr --followers 1", "pre-4485"),
         ("replication --replicas 2 --records 1", "truncate-to-hw"),
-        ("mirror-lag --records 1", "jira"),
+        ("mirror-lag --records 1", "proposed-14112"),
         ("share-lag --records 1", "kip-1226"),
         ("timestamps --max-clock 1", "kafka-0.10"),
         (

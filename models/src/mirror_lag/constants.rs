@@ -1,6 +1,6 @@
 //! The rules, the timing and the bound of the model.
 
-use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::protocol::mirror::MirrorFormula;
 
 /// Maximum ticks from a poll's response to the next poll.
 pub(super) const POLL_PERIOD: u8 = 1;
@@ -17,7 +17,7 @@ pub(super) const AGE_MAX: u8 = 6;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum MirrorProfile {
     /// A profile that never forgets the LRO.
-    Plain(LagRule),
+    Plain(MirrorFormula),
     /// `end-offsets` with a time to live of the LRO.
     EndOffsetsExpiring,
 }
@@ -25,18 +25,18 @@ pub enum MirrorProfile {
 impl MirrorProfile {
     /// In the order of the results.
     pub const ALL: [Self; 6] = [
-        Self::Plain(LagRule::Jira),
-        Self::Plain(LagRule::JiraCorrected),
-        Self::Plain(LagRule::LastPolled),
-        Self::Plain(LagRule::EndOffsets),
+        Self::Plain(MirrorFormula::Proposed14112),
+        Self::Plain(MirrorFormula::Corrected14112),
+        Self::Plain(MirrorFormula::LastPolled),
+        Self::Plain(MirrorFormula::EndOffsets),
         Self::EndOffsetsExpiring,
-        Self::Plain(LagRule::Flushed),
+        Self::Plain(MirrorFormula::Flushed),
     ];
 
-    pub(crate) fn lag_rule(self) -> LagRule {
+    pub(crate) fn lag_rule(self) -> MirrorFormula {
         match self {
             Self::Plain(rule) => rule,
-            Self::EndOffsetsExpiring => LagRule::EndOffsets,
+            Self::EndOffsetsExpiring => MirrorFormula::EndOffsets,
         }
     }
 
@@ -51,11 +51,11 @@ impl MirrorProfile {
     /// Returns where the profile comes from.
     pub(super) fn origin(self) -> &'static str {
         match self.lag_rule() {
-            LagRule::Jira => "KAFKA-14112",
-            LagRule::JiraCorrected => "our correction",
-            LagRule::LastPolled => "another proposal",
-            LagRule::EndOffsets => "proposal KIP-971",
-            LagRule::Flushed => {
+            MirrorFormula::Proposed14112 => "KAFKA-14112",
+            MirrorFormula::Corrected14112 => "our correction",
+            MirrorFormula::LastPolled => "another proposal",
+            MirrorFormula::EndOffsets => "proposal KIP-971",
+            MirrorFormula::Flushed => {
                 "LEO − Connect's flushed offset, which is all that released Kafka offers"
             }
         }
@@ -63,14 +63,14 @@ impl MirrorProfile {
 
     pub(super) fn formula(self) -> &'static str {
         match self.lag_rule() {
-            LagRule::Jira => "LEO − LRO",
-            LagRule::JiraCorrected => {
+            MirrorFormula::Proposed14112 => "LEO − LRO",
+            MirrorFormula::Corrected14112 => {
                 "LEO − LRO − 1, or unknown if that is negative or a poll returns a replicated offset"
             }
-            LagRule::LastPolled => "last polled offset − LRO + 1",
-            LagRule::EndOffsets if self.expires() => "sampled LEO − expiring LRO − 1",
-            LagRule::EndOffsets => "sampled LEO − LRO − 1",
-            LagRule::Flushed => "LEO − flushed offset",
+            MirrorFormula::LastPolled => "last polled offset − LRO + 1",
+            MirrorFormula::EndOffsets if self.expires() => "sampled LEO − expiring LRO − 1",
+            MirrorFormula::EndOffsets => "sampled LEO − LRO − 1",
+            MirrorFormula::Flushed => "LEO − flushed offset",
         }
     }
 
@@ -81,7 +81,7 @@ impl MirrorProfile {
 
     /// Whether the profile reads the offset that the task has flushed.
     pub(super) fn reads_flushes(self) -> bool {
-        self.lag_rule() == LagRule::Flushed
+        self.lag_rule() == MirrorFormula::Flushed
     }
 
     pub(super) fn expires(self) -> bool {

@@ -80,7 +80,7 @@ pub(crate) static CHECK: Check = Check {
             "profile",
             || MirrorProfile::ALL.map(MirrorProfile::name).to_vec(),
             "Check only this profile; repeatable. Released Kafka offers `flushed`, and the others \
-             are proposals [default: jira, jira-corrected, flushed]",
+             are proposals [default: proposed-14112, corrected-14112, flushed]",
         ),
         Parameter::names(
             "condition",
@@ -105,7 +105,12 @@ pub(crate) static CHECK: Check = Check {
             "profile",
             &MirrorProfile::ALL,
             MirrorProfile::name,
-            |profile| matches!(profile.name(), "jira" | "jira-corrected" | "flushed"),
+            |profile| {
+                matches!(
+                    profile.name(),
+                    "proposed-14112" | "corrected-14112" | "flushed"
+                )
+            },
         );
         let records = values.number("records");
         StateSpace::matrix(&conditions, &profiles, |profile, faults| {

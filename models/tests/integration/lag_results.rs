@@ -51,7 +51,7 @@ fn the_bound_on_the_age_of_an_end_offset_is_exact() {
 #[test]
 fn a_summary_says_only_what_was_checked() {
     for (line, said, unsaid) in [
-        ("mirror-lag --profile jira", "can stay 1", "Use "),
+        ("mirror-lag --profile proposed-14112", "can stay 1", "Use "),
         ("mirror-lag --condition restart", "That is right", "Use "),
         (
             "mirror-lag --condition any-order",

@@ -20,7 +20,7 @@ fn lags_and_timestamps_are_drawn() {
     assert_well_formed(&lags);
     for text in [
         "true backlog, records",
-        "jira, records: ",
+        "proposed-14112, records: ",
         "end-offsets, records: ",
         ">no lag reported<",
         ">virtual time<",

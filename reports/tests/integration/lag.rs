@@ -57,7 +57,7 @@ fn a_healthy_mirror_is_green_although_some_rules_are_wrong() {
     let parts = ["mirror copy jobs-0", "keeps up", "proposals"];
     assert_reads(&document, Mark::Ok, &parts);
     let is_wrong = |rule| accuracy(&document, rule)[2] > 0;
-    assert!(is_wrong("jira") && !is_wrong("jira-corrected") && !is_wrong("end-offsets"));
+    assert!(is_wrong("proposed-14112") && !is_wrong("corrected-14112") && !is_wrong("end-offsets"));
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_silent_mirror_is_a_warning_and_its_rules_stay_in_the_table() {
     let parts = [
         "backlog of 200",
         "mirror copy jobs-0 200 200 10 0 no progress since",
-        "jira-corrected unknown 0 % 0 % 0 % 100 %",
+        "corrected-14112 unknown 0 % 0 % 0 % 100 %",
     ];
     assert_reads(&document, Mark::Warning, &parts);
 }
@@ -287,7 +287,10 @@ fn a_sweep_leads_with_backlog_and_throughput() {
     let parts = ["(mirror_backlog_", "(mirror_throughput_per_s"];
     assert_reads(&document, Mark::Ok, &parts);
     let text = document.text();
-    assert!(!text.contains("(isr_") && !text.contains("jira"), "{text}");
+    assert!(
+        !text.contains("(isr_") && !text.contains("proposed-14112"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -402,12 +405,13 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     // Each partition gets 25 records. The flush at 8 s covers 20 of them.
     let text = four_partitions("10s", &format!("{MIRROR}offset.flush.interval.ms = '8s'\n"));
     let text = format!("timer.phases = 'fixed'\n{text}");
-    let parts = ["never rose while nothing was produced to it: flushed, jira, jira-corrected"];
+    let parts =
+        ["never rose while nothing was produced to it: flushed, proposed-14112, corrected-14112"];
     assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Mark::Ok, &parts);
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";
     let parts = [
         "duplicated records: 20",
-        "lag rose while nothing was produced to it: jira (4 times, by up to 5)",
+        "lag rose while nothing was produced to it: proposed-14112 (4 times, by up to 5)",
     ];
     assert_reads(
         &replay_under(&text, &["kafka-4.4"], 1),

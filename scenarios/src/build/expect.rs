@@ -5,7 +5,7 @@ use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
-use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::protocol::mirror::MirrorFormula;
 use isrlab_sim::spec::PartitionRef;
 use isrlab_sim::summary::metric::Component;
 use isrlab_sim::summary::{METRICS, Metric, PropertyHistory};
@@ -322,7 +322,7 @@ impl CheckBuilder<'_> {
                 let mirror = &mirrors[find("mirror", name, mirrors.iter().map(|it| &it.name), at)?];
                 Ok(Subject::Mirror {
                     name: name.to_owned(),
-                    rule: choose(rule, LagRule::NAMES, |name| name, at)?,
+                    rule: choose(rule, MirrorFormula::NAMES, |name| name, at)?,
                     partition: index(&|source| mirror.partitions.iter().any(|it| it.0 == source))?,
                 })
             }
@@ -355,7 +355,7 @@ impl CheckBuilder<'_> {
         let topics = &blueprint.topics;
         let mut accepted = format!("a partition such as \"{}-0\"", topics[0].name);
         if table.holds.is_some() {
-            let rules = quoted_list(&LagRule::NAMES);
+            let rules = quoted_list(&MirrorFormula::NAMES);
             accepted += &format!(
                 ", \"share-group NAME\", or \"mirror NAME by RULE\" with the rule {rules}"
             );

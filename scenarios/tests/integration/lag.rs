@@ -85,8 +85,8 @@ fn a_mirror_is_sampled_once_for_each_rule() {
     let truth = samples.0[0].2;
     assert!((4..=5).contains(&truth), "{truth}");
     let expected = [
-        ("jira", Some(5), Some(50)),
-        ("jira-corrected", Some(4), Some(50)),
+        ("proposed-14112", Some(5), Some(50)),
+        ("corrected-14112", Some(4), Some(50)),
         ("last-polled", Some(5), Some(50)),
         ("end-offsets", None, Some(1_050)),
         // The lags are checked every 100 ms.
@@ -112,8 +112,8 @@ fn errors_list_the_accepted_values() {
         (
             "mirror-lag",
             "holds = ",
-            "at = '1s'\nof = 'mirror us by jira on us.orders-0'\nholds = ",
-            "one that mirror us by jira reads",
+            "at = '1s'\nof = 'mirror us by proposed-14112 on us.orders-0'\nholds = ",
+            "one that mirror us by proposed-14112 reads",
         ),
         (
             "mirror-lag",
@@ -214,7 +214,7 @@ fn errors_list_the_accepted_values() {
         (
             "mirror-lag",
             "holds = ",
-            "at = '1s'\nof = 'mirror us by jira'\nholds = ",
+            "at = '1s'\nof = 'mirror us by proposed-14112'\nholds = ",
             "reported_lag, true_lag",
         ),
     ];

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::TaskState;
 use crate::protocol::Offset;
-use crate::protocol::mirror::{LagMeter, LagRule, SourceTask};
+use crate::protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
 use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
 
 /// One partition of a mirror or share group.
@@ -16,8 +16,8 @@ pub(crate) struct ReaderPartition {
     pub index: usize,
 }
 
-/// One value for each of [`LagRule::ALL`].
-pub(crate) type ByRule<T> = [T; LagRule::ALL.len()];
+/// One value for each of [`MirrorFormula::ALL`].
+pub(crate) type ByRule<T> = [T; MirrorFormula::ALL.len()];
 
 /// The state of one partition of a mirror.
 #[derive(Clone, Copy)]

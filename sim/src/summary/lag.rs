@@ -58,7 +58,7 @@ pub struct ReaderSummary {
     pub backlog: Backlog,
     /// In ascending order.
     pub partitions: Vec<PartitionLag>,
-    /// The name and the counts of each of its lag rules. The first is `jira` or [`SHARE_RULE`].
+    /// The name and the counts of each of its lag rules. The first is `proposed-14112` or [`SHARE_RULE`].
     pub rules: Vec<(&'static str, LagCounts)>,
 }
 
@@ -97,7 +97,7 @@ impl LagSummary {
         }
     }
 
-    /// Returns the counts of a lag rule, such as `jira` or [`SHARE_RULE`], over all readers.
+    /// Returns the counts of a lag rule, such as `proposed-14112` or [`SHARE_RULE`], over all readers.
     pub fn rule(&self, name: &str) -> LagCounts {
         let mut sum = LagCounts::default();
         let all = self.readers.values().flat_map(|reader| &reader.rules);

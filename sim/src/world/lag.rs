@@ -6,7 +6,7 @@ use crate::engine::SimDuration;
 use crate::event::{LagSample, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::{Monitor, Readers};
-use crate::protocol::mirror::LagRule;
+use crate::protocol::mirror::MirrorFormula;
 
 /// Borrows the fields of [`Readers`], so that the monitor stays mutable.
 macro_rules! readers {
@@ -116,7 +116,7 @@ impl Cluster {
         }
         for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
             let tasks = &self.mirrors[self.spec.lag.tasks_of(reader)];
-            for rule in 0..LagRule::ALL.len() {
+            for rule in 0..MirrorFormula::ALL.len() {
                 for (index, record) in monitor.mirror(reader).iter().enumerate() {
                     let state = MirrorTask::sample(tasks, index);
                     samples.push(record.sample(view, &spec.name, state, rule, now));

@@ -9,7 +9,7 @@ use isrlab_sim::event::{
     PartitionIndex, RecordEvent,
 };
 use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::protocol::mirror::MirrorFormula;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, TimerPhases};
 use isrlab_sim::summary::ReadAt;
 use isrlab_sim::{RunOptions, Simulation};
@@ -164,7 +164,7 @@ impl Observer for Collector {
                 } = sample.parts
                 {
                     measured.start_offsets.push(described.start_offset);
-                } else if sample.rule != LagRule::Flushed.name() {
+                } else if sample.rule != MirrorFormula::Flushed.name() {
                     return;
                 }
                 measured.lags.extend(sample.reported);

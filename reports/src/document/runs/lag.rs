@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::TaskState;
-use isrlab_sim::protocol::mirror::LagRule;
+use isrlab_sim::protocol::mirror::MirrorFormula;
 use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReaderSummary};
 use itertools::{Either, Itertools};
 
@@ -128,7 +128,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         let rules = readers.clone().map(|it| it.rules[0].0).unique().join(" or ");
         let mut notes = Vec::from_iter((!rules.is_empty()).then(|| format!("the reported lag follows the rule {rules}")));
         if readers.clone().any(|it| it.is_mirror()) {
-            notes.push("only jira-corrected promises never-negative, never-overstated and reaches-zero".into());
+            notes.push("only corrected-14112 promises never-negative, never-overstated and reaches-zero".into());
         }
         if readers.any(|it| it.partitions.len() > 1) {
             notes.push("each row has its own trend. Its outlook depends on how long records wait, not on its peak".into());
@@ -166,7 +166,7 @@ fn rules(run: &RunDetails) -> impl Iterator<Item = (&'static str, LagCounts)> {
         .values()
         .flat_map(|it| &it.rules);
     let names = all.map(|it| it.0).unique();
-    let names = names.sorted_by_key(|&name| name != LagRule::Flushed.name());
+    let names = names.sorted_by_key(|&name| name != MirrorFormula::Flushed.name());
     names.map(|name| (name, run.end_of_load().lag.rule(name)))
 }
 

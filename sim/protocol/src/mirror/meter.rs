@@ -6,12 +6,12 @@ use crate::{Offset, TimeMs};
 
 named_enum! {
     /// A formula for the replication offset lag, in the order of the reports.
-    pub enum LagRule: "lag rule" {
+    pub enum MirrorFormula: "lag rule" {
         /// The text of KAFKA-14112: LEO − LRO, with the LEO from the latest poll.
-        Jira = "jira",
+        Proposed14112 = "proposed-14112",
         /// LEO − LRO − 1, because the LEO is exclusive. Unknown if either offset is unknown, or if
         /// they are inconsistent.
-        JiraCorrected = "jira-corrected",
+        Corrected14112 = "corrected-14112",
         /// The LEO is the offset after the last polled record. An unknown LRO counts as 0. If the
         /// result is negative, the previous lag stays.
         LastPolled = "last-polled",
@@ -24,10 +24,10 @@ named_enum! {
     }
 }
 
-impl LagRule {
+impl MirrorFormula {
     /// Whether the rule requests the end offset itself. The others take it from the task's polls.
     pub fn is_sampled(self) -> bool {
-        matches!(self, LagRule::EndOffsets | LagRule::Flushed)
+        matches!(self, MirrorFormula::EndOffsets | MirrorFormula::Flushed)
     }
 }
 
@@ -51,10 +51,10 @@ pub struct MeterState {
     pub reported: Option<i64>,
 }
 
-/// Computes the lag by one [`LagRule`].
+/// Computes the lag by one [`MirrorFormula`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LagMeter {
-    rule: LagRule,
+    rule: MirrorFormula,
     /// The time after which `end-offsets` drops an LRO; `None` for never (−1 in Kafka).
     lro_time_to_live: Option<TimeMs>,
     state: MeterState,
@@ -62,13 +62,13 @@ pub struct LagMeter {
 
 impl LagMeter {
     /// Returns a meter without readings. Only `end-offsets` uses `lro_time_to_live`.
-    pub fn new(rule: LagRule, lro_time_to_live: Option<TimeMs>) -> LagMeter {
+    pub fn new(rule: MirrorFormula, lro_time_to_live: Option<TimeMs>) -> LagMeter {
         Self::restored(rule, lro_time_to_live, MeterState::default())
     }
 
     /// Returns a meter with the given state. The model checker uses this.
     pub fn restored(
-        rule: LagRule,
+        rule: MirrorFormula,
         lro_time_to_live: Option<TimeMs>,
         state: MeterState,
     ) -> LagMeter {
@@ -80,7 +80,7 @@ impl LagMeter {
     }
 
     /// Returns the formula that it applies.
-    pub fn rule(&self) -> LagRule {
+    pub fn rule(&self) -> MirrorFormula {
         self.rule
     }
 
@@ -92,7 +92,7 @@ impl LagMeter {
     /// Resets the meter when the task starts. `stored` is the offset in the offset store.
     pub fn task_started(&mut self, stored: Option<Offset>, now: TimeMs) {
         // This rule is computed outside of the task.
-        if self.rule == LagRule::Flushed {
+        if self.rule == MirrorFormula::Flushed {
             return;
         }
         let lro = stored.map(|offset| Reading { offset, at: now });
@@ -106,8 +106,8 @@ impl LagMeter {
     /// and the last polled offset, if any. Returns whether the rule uses this end offset.
     pub fn polled(&mut self, log_end: Reading, records: Option<(Offset, Offset)>) -> bool {
         match self.rule {
-            LagRule::Jira => self.update_lag(log_end),
-            LagRule::JiraCorrected => {
+            MirrorFormula::Proposed14112 => self.update_lag(log_end),
+            MirrorFormula::Corrected14112 => {
                 // A replicated offset was polled again, so the topic was recreated.
                 if records
                     .is_some_and(|(first, _)| self.state.lro.is_some_and(|lro| first <= lro.offset))
@@ -116,28 +116,28 @@ impl LagMeter {
                 }
                 self.update_lag(log_end);
             }
-            LagRule::LastPolled => match records {
+            MirrorFormula::LastPolled => match records {
                 Some((_, last)) => self.update_lag(Reading {
                     offset: last,
                     at: log_end.at,
                 }),
                 None => return false,
             },
-            LagRule::EndOffsets | LagRule::Flushed => return false,
+            MirrorFormula::EndOffsets | MirrorFormula::Flushed => return false,
         }
         true
     }
 
     /// Records that the target has acknowledged the record at this source offset.
     pub fn replicated(&mut self, offset: Offset, now: TimeMs) {
-        if self.rule != LagRule::Flushed {
+        if self.rule != MirrorFormula::Flushed {
             self.state.lro = Some(Reading { offset, at: now });
         }
     }
 
     /// Records that the task has flushed its offset to the offset store.
     pub fn flushed(&mut self, stored: Option<Offset>, now: TimeMs) {
-        if self.rule == LagRule::Flushed {
+        if self.rule == MirrorFormula::Flushed {
             self.state.lro = stored.map(|offset| Reading { offset, at: now });
         }
     }
@@ -148,7 +148,7 @@ impl LagMeter {
             return false;
         }
         if let (Some(lro), Some(limit)) = (self.state.lro, self.lro_time_to_live)
-            && self.rule == LagRule::EndOffsets
+            && self.rule == MirrorFormula::EndOffsets
             && now - lro.at > limit
         {
             self.state.lro = None;
@@ -162,9 +162,13 @@ impl LagMeter {
         self.state.leo = Some(leo);
         let lro = self.state.lro.map(|lro| lro.offset);
         self.state.reported = match self.rule {
-            LagRule::Jira | LagRule::Flushed => lro.map(|lro| leo.offset - lro),
-            LagRule::JiraCorrected => lro.map(|lro| leo.offset - lro - 1).filter(|&lag| lag >= 0),
-            LagRule::LastPolled => {
+            MirrorFormula::Proposed14112 | MirrorFormula::Flushed => {
+                lro.map(|lro| leo.offset - lro)
+            }
+            MirrorFormula::Corrected14112 => {
+                lro.map(|lro| leo.offset - lro - 1).filter(|&lag| lag >= 0)
+            }
+            MirrorFormula::LastPolled => {
                 let lag = leo.offset - lro.unwrap_or(0) + 1;
                 if lag >= 0 {
                     Some(lag)
@@ -172,7 +176,7 @@ impl LagMeter {
                     self.state.reported
                 }
             }
-            LagRule::EndOffsets => lro.map(|lro| leo.offset - lro - 1),
+            MirrorFormula::EndOffsets => lro.map(|lro| leo.offset - lro - 1),
         };
     }
 }
@@ -188,9 +192,9 @@ mod tests {
         }
     }
 
-    /// Runs `act` on one meter per rule. Returns the lags in the order of `LagRule::ALL`.
+    /// Runs `act` on one meter per rule. Returns the lags in the order of `MirrorFormula::ALL`.
     fn all(stored: Option<Offset>, act: impl Fn(&mut LagMeter)) -> Vec<Option<i64>> {
-        let mut meters = LagRule::ALL.map(|rule| LagMeter::new(rule, Some(TimeMs(1000))));
+        let mut meters = MirrorFormula::ALL.map(|rule| LagMeter::new(rule, Some(TimeMs(1000))));
         for meter in &mut meters {
             meter.task_started(stored, TimeMs(0));
             act(meter);
@@ -200,12 +204,12 @@ mod tests {
 
     #[test]
     fn names_round_trip() {
-        for rule in LagRule::ALL {
+        for rule in MirrorFormula::ALL {
             assert_eq!(rule.name().parse(), Ok(rule));
         }
         assert!(
             "lag"
-                .parse::<LagRule>()
+                .parse::<MirrorFormula>()
                 .unwrap_err()
                 .to_string()
                 .contains("end-offsets")

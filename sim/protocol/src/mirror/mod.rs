@@ -8,5 +8,5 @@
 mod meter;
 mod task;
 
-pub use meter::{LagMeter, LagRule, MeterState, Reading};
+pub use meter::{LagMeter, MeterState, MirrorFormula, Reading};
 pub use task::SourceTask;

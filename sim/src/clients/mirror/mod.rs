@@ -17,7 +17,7 @@ use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::protocol::controller::BrokerId;
-use crate::protocol::mirror::{LagRule, Reading};
+use crate::protocol::mirror::{MirrorFormula, Reading};
 use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, ProduceError};
 use crate::spec::{ClusterSpec, Effect, MirrorSpec, MirrorStop, Node};
@@ -249,7 +249,7 @@ impl MirrorTask {
             }
             Step::SampleReturns(ends) => {
                 for (partition, end) in self.partitions.iter_mut().zip(ends) {
-                    partition.on_sampled(end, LagRule::EndOffsets, clients);
+                    partition.on_sampled(end, MirrorFormula::EndOffsets, clients);
                 }
             }
             Step::Recreate => self

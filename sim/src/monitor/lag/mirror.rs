@@ -11,7 +11,7 @@ use crate::event::{LagParts, LagSample, QuietRises};
 use crate::properties::Property::*;
 use crate::properties::lag::{LagReport, MirrorProgress};
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::mirror::LagRule;
+use crate::protocol::mirror::MirrorFormula;
 use crate::protocol::{Offset, TimeMs};
 use crate::spec::MirrorSpec;
 use crate::view::View;
@@ -34,8 +34,8 @@ impl Conditions {
     }
 
     /// Returns why the LRO of a rule may not be the last of the copied records.
-    fn wrong_lro(self, rule: LagRule) -> Option<&'static str> {
-        let is_reordered = self.has_reordered && rule != LagRule::Flushed;
+    fn wrong_lro(self, rule: MirrorFormula) -> Option<&'static str> {
+        let is_reordered = self.has_reordered && rule != MirrorFormula::Flushed;
         self.replaced()
             .or(is_reordered.then_some("not promised for a mirror after reordered callbacks"))
     }
@@ -113,9 +113,9 @@ impl MirrorRecord {
     ) {
         match event {
             MirrorEvent::Started => {
-                for (reports, rule) in self.reports.iter_mut().zip(LagRule::ALL) {
+                for (reports, rule) in self.reports.iter_mut().zip(MirrorFormula::ALL) {
                     reports.inputs = None;
-                    reports.has_restarted = rule != LagRule::Flushed;
+                    reports.has_restarted = rule != MirrorFormula::Flushed;
                 }
             }
             MirrorEvent::Stopped => self
@@ -154,11 +154,11 @@ impl MirrorRecord {
                 is_poll,
                 was_used,
             } => {
-                for (index, rule) in LagRule::ALL.into_iter().enumerate() {
+                for (index, rule) in MirrorFormula::ALL.into_iter().enumerate() {
                     // `last-polled` ignores an empty poll. Its inputs are renewed anyway, so that its old
                     // lag counts as wrong and not merely as stale.
                     let is_due = is_poll
-                        && rule == LagRule::LastPolled
+                        && rule == MirrorFormula::LastPolled
                         && self.reports[index].inputs.is_some();
                     if was_used[index] || is_due {
                         self.check_lag(index, end, state, judge);
@@ -189,8 +189,13 @@ impl MirrorRecord {
         state: MirrorView<'_>,
         judge: &mut Judge<'_>,
     ) {
-        let (rule, lag) = (LagRule::ALL[index], state.meters[index].state().reported);
-        let flushed = state.flushed_offset.filter(|_| rule == LagRule::Flushed);
+        let (rule, lag) = (
+            MirrorFormula::ALL[index],
+            state.meters[index].state().reported,
+        );
+        let flushed = state
+            .flushed_offset
+            .filter(|_| rule == MirrorFormula::Flushed);
         let explained = self.backlog.explained_lag(end, flushed);
         let reports = &mut self.reports[index];
         reports.inputs = Some(Inputs {
@@ -203,7 +208,7 @@ impl MirrorRecord {
 
         let wrong_lro = self.conditions.wrong_lro(rule);
         // Unlike in the model, a poll can end before the log does. `last-polled` ignores the rest.
-        let sees_end = rule != LagRule::LastPolled;
+        let sees_end = rule != MirrorFormula::LastPolled;
         if let Some(rise) = rise {
             let excuse = wrong_lro
                 .or(has_restarted.then_some("not promised for a mirror across a restart"))
@@ -215,7 +220,7 @@ impl MirrorRecord {
             judge.check(LagNeverUnderstated, holds, wrong_lro);
         }
         // Each other rule breaks one of the remaining guarantees without any fault.
-        if rule != LagRule::JiraCorrected {
+        if rule != MirrorFormula::Corrected14112 {
             return;
         }
         let too_high = wrong_lro
@@ -238,7 +243,7 @@ impl MirrorRecord {
         }
     }
 
-    /// Returns the lag by the rule with this index in [`LagRule::ALL`].
+    /// Returns the lag by the rule with this index in [`MirrorFormula::ALL`].
     pub(crate) fn sample<'a>(
         &self,
         view: &View<'_>,
@@ -248,10 +253,10 @@ impl MirrorRecord {
         at: SimTime,
     ) -> LagSample<'a> {
         let (reports, Range { start, end }) = (&self.reports[index], self.log(view));
-        let (rule, state) = (LagRule::ALL[index], mirror.meters[index].state());
+        let (rule, state) = (MirrorFormula::ALL[index], mirror.meters[index].state());
         // `last-polled` stores the offset of the last record, which is one below the end.
         let end_at_read = (state.leo.filter(|_| reports.inputs.is_some()))
-            .map(|leo| leo.offset + Offset::from(rule == LagRule::LastPolled));
+            .map(|leo| leo.offset + Offset::from(rule == MirrorFormula::LastPolled));
         LagSample {
             partition: Some(self.source),
             is_total: false,

@@ -477,7 +477,7 @@ mod tests {
             ..Default::default()
         };
         let reader = summary.lag.readers.entry("all".into()).or_default();
-        let rules = crate::protocol::mirror::LagRule::NAMES
+        let rules = crate::protocol::mirror::MirrorFormula::NAMES
             .into_iter()
             .chain([crate::summary::SHARE_RULE]);
         reader.rules = rules.map(|rule| (rule, lag_counts)).collect();

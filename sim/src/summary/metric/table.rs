@@ -5,7 +5,7 @@ use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
 use crate::engine::SimTime;
 use crate::history::Timelines;
 use crate::protocol::ProduceError;
-use crate::protocol::mirror::LagRule;
+use crate::protocol::mirror::MirrorFormula;
 use crate::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
 use crate::summary::{Forecast, ReadAt, ReaderSummary, SHARE_RULE};
 
@@ -325,86 +325,86 @@ metrics! {
     UtilisationPercentMax, "utilisation_percent_max", None, Count, Max, EndOfLoad, Limits, Unobserved, LIMITED,
         peak_percent,
         "Peak utilisation of any resource, in percent.";
-    MirrorLagJiraLast, "mirror_lag_jira_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(LagRule::Jira.name())), LAG_LAST;
-    MirrorLagJiraMin, "mirror_lag_jira_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Jira.name()).min?), LAG_MIN;
-    MirrorLagJiraMax, "mirror_lag_jira_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Jira.name()).max?), LAG_MAX;
-    MirrorLagJiraBelowMax, "mirror_lag_jira_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Jira.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagJiraAboveMax, "mirror_lag_jira_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Jira.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagJiraUnknown, "mirror_lag_jira_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::Jira.name()).unknown), LAG_UNKNOWN;
-    MirrorLagJiraQuietRises, "mirror_lag_jira_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::Jira.name()).rises.count), LAG_QUIET_RISES;
-    MirrorLagJiraQuietRiseMax, "mirror_lag_jira_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Jira.name()).rises.max), LAG_QUIET_RISE_MAX;
-    MirrorLagJiraCorrectedLast, "mirror_lag_jira_corrected_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(LagRule::JiraCorrected.name())), LAG_LAST;
-    MirrorLagJiraCorrectedMin, "mirror_lag_jira_corrected_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::JiraCorrected.name()).min?), LAG_MIN;
-    MirrorLagJiraCorrectedMax, "mirror_lag_jira_corrected_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::JiraCorrected.name()).max?), LAG_MAX;
-    MirrorLagJiraCorrectedBelowMax, "mirror_lag_jira_corrected_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::JiraCorrected.name()).below_max), LAG_BELOW_MAX;
-    MirrorLagJiraCorrectedAboveMax, "mirror_lag_jira_corrected_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::JiraCorrected.name()).above_max), LAG_ABOVE_MAX;
-    MirrorLagJiraCorrectedUnknown, "mirror_lag_jira_corrected_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::JiraCorrected.name()).unknown), LAG_UNKNOWN;
-    MirrorLagJiraCorrectedQuietRises, "mirror_lag_jira_corrected_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::JiraCorrected.name()).rises.count), LAG_QUIET_RISES;
-    MirrorLagJiraCorrectedQuietRiseMax, "mirror_lag_jira_corrected_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::JiraCorrected.name()).rises.max), LAG_QUIET_RISE_MAX;
+    MirrorLagProposed14112Last, "mirror_lag_proposed_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| last_lag(s.lag.rule(MirrorFormula::Proposed14112.name())), LAG_LAST;
+    MirrorLagProposed14112Min, "mirror_lag_proposed_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).min?), LAG_MIN;
+    MirrorLagProposed14112Max, "mirror_lag_proposed_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).max?), LAG_MAX;
+    MirrorLagProposed14112BelowMax, "mirror_lag_proposed_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).below_max), LAG_BELOW_MAX;
+    MirrorLagProposed14112AboveMax, "mirror_lag_proposed_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
+    MirrorLagProposed14112Unknown, "mirror_lag_proposed_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| count(s.lag.rule(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
+    MirrorLagProposed14112QuietRises, "mirror_lag_proposed_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| count(s.lag.rule(MirrorFormula::Proposed14112.name()).rises.count), LAG_QUIET_RISES;
+    MirrorLagProposed14112QuietRiseMax, "mirror_lag_proposed_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).rises.max), LAG_QUIET_RISE_MAX;
+    MirrorLagCorrected14112Last, "mirror_lag_corrected_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| last_lag(s.lag.rule(MirrorFormula::Corrected14112.name())), LAG_LAST;
+    MirrorLagCorrected14112Min, "mirror_lag_corrected_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).min?), LAG_MIN;
+    MirrorLagCorrected14112Max, "mirror_lag_corrected_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).max?), LAG_MAX;
+    MirrorLagCorrected14112BelowMax, "mirror_lag_corrected_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).below_max), LAG_BELOW_MAX;
+    MirrorLagCorrected14112AboveMax, "mirror_lag_corrected_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
+    MirrorLagCorrected14112Unknown, "mirror_lag_corrected_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| count(s.lag.rule(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
+    MirrorLagCorrected14112QuietRises, "mirror_lag_corrected_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| count(s.lag.rule(MirrorFormula::Corrected14112.name()).rises.count), LAG_QUIET_RISES;
+    MirrorLagCorrected14112QuietRiseMax, "mirror_lag_corrected_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
+        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagLastPolledLast, "mirror_lag_last_polled_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(LagRule::LastPolled.name())), LAG_LAST;
+        |s| last_lag(s.lag.rule(MirrorFormula::LastPolled.name())), LAG_LAST;
     MirrorLagLastPolledMin, "mirror_lag_last_polled_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::LastPolled.name()).min?), LAG_MIN;
+        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).min?), LAG_MIN;
     MirrorLagLastPolledMax, "mirror_lag_last_polled_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::LastPolled.name()).max?), LAG_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).max?), LAG_MAX;
     MirrorLagLastPolledBelowMax, "mirror_lag_last_polled_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::LastPolled.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).below_max), LAG_BELOW_MAX;
     MirrorLagLastPolledAboveMax, "mirror_lag_last_polled_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::LastPolled.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagLastPolledUnknown, "mirror_lag_last_polled_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::LastPolled.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.rule(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
     MirrorLagLastPolledQuietRises, "mirror_lag_last_polled_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::LastPolled.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.rule(MirrorFormula::LastPolled.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagLastPolledQuietRiseMax, "mirror_lag_last_polled_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::LastPolled.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagEndOffsetsLast, "mirror_lag_end_offsets_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(LagRule::EndOffsets.name())), LAG_LAST;
+        |s| last_lag(s.lag.rule(MirrorFormula::EndOffsets.name())), LAG_LAST;
     MirrorLagEndOffsetsMin, "mirror_lag_end_offsets_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::EndOffsets.name()).min?), LAG_MIN;
+        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).min?), LAG_MIN;
     MirrorLagEndOffsetsMax, "mirror_lag_end_offsets_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::EndOffsets.name()).max?), LAG_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).max?), LAG_MAX;
     MirrorLagEndOffsetsBelowMax, "mirror_lag_end_offsets_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::EndOffsets.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).below_max), LAG_BELOW_MAX;
     MirrorLagEndOffsetsAboveMax, "mirror_lag_end_offsets_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagEndOffsetsUnknown, "mirror_lag_end_offsets_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::EndOffsets.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.rule(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
     MirrorLagEndOffsetsQuietRises, "mirror_lag_end_offsets_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::EndOffsets.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.rule(MirrorFormula::EndOffsets.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagEndOffsetsQuietRiseMax, "mirror_lag_end_offsets_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::EndOffsets.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagFlushedLast, "mirror_lag_flushed_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(LagRule::Flushed.name())), LAG_LAST;
+        |s| last_lag(s.lag.rule(MirrorFormula::Flushed.name())), LAG_LAST;
     MirrorLagFlushedMin, "mirror_lag_flushed_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Flushed.name()).min?), LAG_MIN;
+        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).min?), LAG_MIN;
     MirrorLagFlushedMax, "mirror_lag_flushed_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Flushed.name()).max?), LAG_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).max?), LAG_MAX;
     MirrorLagFlushedBelowMax, "mirror_lag_flushed_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Flushed.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).below_max), LAG_BELOW_MAX;
     MirrorLagFlushedAboveMax, "mirror_lag_flushed_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Flushed.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagFlushedUnknown, "mirror_lag_flushed_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::Flushed.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.rule(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
     MirrorLagFlushedQuietRises, "mirror_lag_flushed_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(LagRule::Flushed.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.rule(MirrorFormula::Flushed.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagFlushedQuietRiseMax, "mirror_lag_flushed_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(LagRule::Flushed.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.history.mirrors.duplicated),
         "Records that mirrors appended to their targets again, after a retry or a crash.";

@@ -5,7 +5,7 @@ use crate::clients::mirror::MirrorClients;
 use crate::engine::SimTime;
 use crate::event::reader::MirrorEvent;
 use crate::protocol::Offset;
-use crate::protocol::mirror::{LagRule, Reading};
+use crate::protocol::mirror::{MirrorFormula, Reading};
 use crate::spec::Node;
 
 pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
@@ -66,7 +66,7 @@ impl MirrorPartition {
     pub(crate) fn on_sampled(
         &mut self,
         end: Reading,
-        rule: LagRule,
+        rule: MirrorFormula,
         clients: &mut MirrorClients<'_>,
     ) {
         let (now, meters) = (clients.cx.now.into(), self.meters.each_mut());
@@ -81,7 +81,7 @@ impl MirrorPartition {
     /// Computes the lag by the rule `flushed`, and frees the timestamps of copied records.
     pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
         if let Some(end) = self.read_end(None, clients) {
-            self.on_sampled(end, LagRule::Flushed, clients);
+            self.on_sampled(end, MirrorFormula::Flushed, clients);
         }
         if let Some(timestamps) = clients.timestamps(self.stream) {
             let in_flight = self.task.in_flight() as u64;

@@ -15,7 +15,7 @@ use crate::engine::SimTime;
 use crate::event::reader::{ByRule, MirrorEvent, MirrorView, ReaderPartition};
 use crate::event::{RecordEvent, Span, Stream};
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::mirror::{LagMeter, LagRule, SourceTask};
+use crate::protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
 use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, TermId, TimeMs, UNKNOWN_OFFSET};
 use crate::spec::{Gaps, MirrorSpec};
@@ -65,7 +65,7 @@ impl MirrorPartition {
             next_record: 0,
             replaced: BTreeSet::new(),
             gaps: Gaps(spec.gap_every),
-            meters: LagRule::ALL
+            meters: MirrorFormula::ALL
                 .map(|rule| LagMeter::new(rule, spec.lro_time_to_live.map(TimeMs::from))),
             base: 0,
             has_ended: false,
