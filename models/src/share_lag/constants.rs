@@ -30,7 +30,7 @@ pub enum ShareProfile {
     /// [`ShareDefects::keeps_expired_locks`]
     #[strum(serialize = "bug-19476")]
     KeepsExpiredLocks,
-    /// The rules of Kafka 4.2 and 4.3. All rules above have [`ShareRules::Draft2024`].
+    /// The rules of Kafka 4.2 and 4.3.
     #[strum(serialize = "kafka-4.2")]
     Kafka42,
     /// The rules of Kafka 4.4, whose share coordinator keeps the highest start offset and count.
@@ -78,8 +78,7 @@ impl ShareProfile {
     pub(super) fn settings(self) -> ShareSettings {
         let rules = match self {
             Self::Kafka42 => ShareRules::Kafka42,
-            Self::Kafka44 => ShareRules::Kafka44,
-            _ => ShareRules::Draft2024,
+            _ => ShareRules::Kafka44,
         };
         ShareSettings {
             delivery_count_limit: ShareConstants::DELIVERIES,
