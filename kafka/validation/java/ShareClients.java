@@ -72,8 +72,8 @@ public class ShareClients extends Clients {
         if (isNth("reject.every", record)) {
             return AcknowledgeType.REJECT;
         }
-        boolean isFirstDelivery = record.deliveryCount().orElseThrow() == 1;
-        return isFirstDelivery && isNth("release.every", record) ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
+        boolean mayFail = record.deliveryCount().orElseThrow() <= number("release.times");
+        return mayFail && isNth("release.every", record) ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
     }
 
     static boolean isNth(String every, ConsumerRecord<Long, ?> record) {

@@ -675,11 +675,12 @@ fn share_group(
     let times = group.process_times.iter().zip(&group.record_process_times);
     let members = times.map(|(poll, record)| format!("{}:{} ", poll.as_nanos(), record.as_nanos()));
     let load = format!(
-        "group.id={}\nmembers={}\nrelease.every={}\nreject.every={}\n\
+        "group.id={}\nmembers={}\nrelease.every={}\nrelease.times={}\nreject.every={}\n\
          fetch.interval.ns={}\ndescribe.interval.ns={}\n",
         group.name,
         String::from_iter(members),
         group.release_every.unwrap_or(0),
+        group.release_times,
         group.reject_every.unwrap_or(0),
         group.fetch_interval.as_nanos(),
         group.describe_interval.as_nanos(),

@@ -77,6 +77,10 @@ fn share_group(
         let message = format!("is {describe_gap}, but `describe.interval` is {describe_interval}");
         return at.refuse("describe.gap", message, "less than `describe.interval`");
     }
+    if table.release_times.is_some() && table.release_every.is_none() {
+        let accepted = "`release.every` in the same table, to select the records";
+        return at.refuse("release.times", "applies to no record", accepted);
+    }
     let log_start_times = rising_times(&table.log_start_at, at.entry("log.start.at"))?;
     let alter_times = rising_times(&table.alter_at, at.entry("alter.at"))?;
     at.require_length("log.start.to", log_start_times.len())?;
@@ -107,6 +111,7 @@ fn share_group(
         record_process_times: for_each_member("record.process.time", &table.record_process_time)?,
         start: table.start.unwrap_or_default().time(),
         release_every: table.release_every,
+        release_times: table.release_times.unwrap_or(1),
         reject_every: table.reject_every,
         forget_every: table.forget_every,
         write_latency: or_millis(table.write_latency, 0),

@@ -61,10 +61,17 @@ pub struct ShareGroup {
     )]
     #[schemars(extend("x-one-or-many" = true), length(max = 1_000))]
     pub record_process_time: Vec<Duration>,
-    /// Release every Nth record on its first delivery. Default: no record.
+    /// Release every Nth record, so that it is delivered again. Default: no record.
     #[serde(rename = "release.every")]
     #[schemars(range(min = 1))]
     pub release_every: Option<u32>,
+    /// How often each record of `release.every` is released before it is accepted.
+    ///
+    /// Use the delivery limit or more for a job that always fails: the leader then archives it.
+    /// Default: `1`.
+    #[serde(rename = "release.times")]
+    #[schemars(range(min = 1))]
+    pub release_times: Option<u32>,
     /// Reject every Nth record. Default: no record.
     #[serde(rename = "reject.every")]
     #[schemars(range(min = 1))]

@@ -82,6 +82,20 @@ impl Samples {
     }
 }
 
+#[test]
+fn a_record_is_released_until_it_succeeds_or_reaches_the_delivery_limit() {
+    for (times, deliveries, archived) in [(1, 2, 0), (4, 5, 0), (5, 5, 1), (100_000, 5, 1)] {
+        let group = format!("release.every = 1\nrelease.times = {times}\nprocess.time = '1s'");
+        let samples = Samples::of("kafka-4.4", &batch(1), &group);
+        let expected = Vec::from_iter((1..=deliveries).map(|count| vec![(0, count)]));
+        assert_eq!(samples.acquired, expected, "{times}");
+        assert_eq!(samples.dropped, archived, "{times}");
+        assert_eq!(samples.reported.last(), Some(&Some(0)), "{times}");
+    }
+    let error = parse("kafka-4.4", &batch(1), "release.times = 2").unwrap_err();
+    assert!(error.contains("`release.every` in the same"), "{error}");
+}
+
 /// The expected deliveries and lags are those of a real Kafka 4.3.1.
 #[test]
 fn deliveries_shrink_near_the_limit() {

@@ -144,8 +144,10 @@ pub struct ShareGroupSpec {
     /// `share.auto.offset.reset` of a new group, which has no start offset until its first write.
     /// `None` for a group whose start offset is 0.
     pub offset_reset: Option<OffsetReset>,
-    /// Every Nth offset is released on its first delivery.
+    /// Every Nth offset is released on its first `release_times` deliveries.
     pub release_every: Option<u32>,
+    /// At least 1. From the delivery limit on, these records are archived and never accepted.
+    pub release_times: u32,
     /// Every Nth offset is rejected.
     pub reject_every: Option<u32>,
     /// Every Nth offset is never acknowledged, so its lock expires.

@@ -378,6 +378,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         (at, random.pick(&[0, 1, 3]))
     });
     let (alter_at, alter_to) = resets.unzip();
+    let release_every = random.pick(&[None, Some(2), Some(3)]);
     file.share_groups.push(ShareGroup {
         settings: Settings::default().with("share.acquire.mode", mode),
         name: "s".into(),
@@ -387,7 +388,9 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         fetch_interval: random.maybe(2, &[500, 2_000]).map(Duration::from_millis),
         process_time: Vec::from_iter(random.maybe(2, &[Duration::from_millis(700)])),
         write_latency: random.maybe(2, &[Duration::from_millis(300)]),
-        release_every: random.pick(&[None, Some(2), Some(3)]),
+        release_every,
+        // The default delivery limit is 5.
+        release_times: release_every.and(random.maybe(3, &[2, 5])),
         reject_every: random.maybe(4, &[5]),
         forget_every: random.maybe(8, &[20]),
         alter_at,

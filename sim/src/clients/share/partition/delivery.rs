@@ -157,7 +157,9 @@ impl Partition {
             for offset in offsets.filter(|&offset| !is_every_nth(spec.forget_every, offset)) {
                 let ack_type = if is_every_nth(spec.reject_every, offset) {
                     REJECT
-                } else if is_every_nth(spec.release_every, offset) && acquired.delivery_count == 1 {
+                } else if is_every_nth(spec.release_every, offset)
+                    && u32::from(acquired.delivery_count) <= spec.release_times
+                {
                     RELEASE
                 } else {
                     ACCEPT
