@@ -35,6 +35,9 @@ pub struct Results {
     /// The parts of the simulator that a run rests on, and that were not compared with real Kafka. A search lists none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_validated: BTreeSet<String>,
+    /// The behaviour of Kafka that a run lacks, and that would have changed its results. A search lists none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_simulated: BTreeSet<String>,
     /// `None` unless the scenarios were random.
     pub search: Option<Search>,
 }
@@ -187,6 +190,7 @@ impl Results {
             }
             cell.add(&record, plan.strict);
             results.not_validated.extend(record.not_validated);
+            results.not_simulated.extend(record.not_simulated);
             for check in record.checks {
                 CheckTotal::of_run(check, record.seed, plan.strict).add_seed_to(&mut totals);
             }
@@ -203,6 +207,7 @@ impl Results {
             cells: Vec::new(),
             checks: Vec::new(),
             not_validated: BTreeSet::new(),
+            not_simulated: BTreeSet::new(),
             search: None,
         }
     }

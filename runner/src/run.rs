@@ -42,6 +42,7 @@ impl Run {
                 .collect(),
             checks,
             not_validated: unvalidated::parts(&cell.spec, &summary),
+            not_simulated: unvalidated::not_simulated(&summary),
             files: Vec::new(),
         };
         Run { record, summary }
@@ -63,6 +64,8 @@ pub struct RunRecord {
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_validated: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) not_simulated: BTreeSet<String>,
     /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<(String, u32)>,

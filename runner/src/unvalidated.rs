@@ -1,4 +1,5 @@
-//! The parts of the simulator that no recording of real Kafka tests (`docs/reference/limits.md`).
+//! The parts of the simulator that are missing, or that no recording of real Kafka tests
+//! (`docs/reference/limits.md`).
 
 use std::collections::BTreeSet;
 
@@ -17,6 +18,16 @@ const USE_MIN: f64 = 0.1;
 /// The most replicas of a broker whose changes of leaders were measured.
 const REPLICAS_MAX: usize = 600;
 const HANDOVER: &str = "the number of records lost in a handover";
+
+/// Returns the behaviour of Kafka that would have changed the run's results, and that is not
+/// simulated. Each entry is a noun phrase, followed by sentences that explain it.
+pub(crate) fn not_simulated(summary: &RunSummary) -> BTreeSet<String> {
+    let flush = "the failure of a mirror's offset flush. Before Kafka 3.0.1, a flush needs every \
+        record in flight acknowledged within offset.flush.timeout.ms (KAFKA-12226), and that did not \
+        happen here. A real mirror can have a higher lag by the formula flushed, and copy more \
+        records again after a restart.";
+    BTreeSet::from_iter(summary.lag.has_failed_flush.then(|| flush.into()))
+}
 
 /// Returns the parts that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {

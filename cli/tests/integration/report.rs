@@ -177,6 +177,35 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
 }
 
 #[test]
+fn only_runs_that_use_a_flush_that_would_fail_say_so() {
+    let lab = lab();
+    lab.write(
+        "m.toml",
+        include_str!("../../../scenarios/tests/cases/lag/mirror-flush-times-out.toml"),
+    );
+    // The first flush is at 60 s. The mirror copies 390 kB/s, so 24 MB take 62 s, and 27 MB take 69 s.
+    for (options, would_fail) in [
+        ("", true),
+        ("--profile kafka-3.0", false),
+        ("--set topic.orders.size=27MB", true),
+        ("--set topic.orders.size=24MB", false),
+        ("--set topic.orders.size=24MB --set fault.kill.at=61s", true),
+        ("--duration 30s --set fault.kill.at=10s", false),
+        (
+            "--duration 30s --set fault.kill.at=28s --set fault.kill.kind=mirror-restart",
+            true,
+        ),
+    ] {
+        let line = format!("isrlab replay m.toml --format json --no-files {options}");
+        let json = lab.run_line(&line).json();
+        assert_eq!(json["not_simulated"].is_array(), would_fail, "{options}");
+    }
+    lab.run_line("isrlab replay m.toml --no-files")
+        .code(0)
+        .out_has("Not simulated: the failure of a mirror's offset flush");
+}
+
+#[test]
 fn only_runs_that_rest_on_an_unvalidated_part_say_so() {
     let lab = lab();
     lab.write(

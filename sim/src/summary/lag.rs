@@ -49,6 +49,8 @@ pub struct LagSummary {
     pub groups: ShareCounts,
     /// By partition index: the records that no mirror reads, although one reads their topic.
     pub unread: BTreeMap<PartitionIndex, i64>,
+    /// Whether a mirror flushed an offset that its version would have failed to flush (KAFKA-12226).
+    pub has_failed_flush: bool,
 }
 
 /// The backlog and the reported lags of one mirror or share group.

@@ -35,6 +35,7 @@ impl Cluster {
         for group in &self.share_groups {
             group.add_counts(&mut summary.lag.groups);
         }
+        summary.lag.has_failed_flush = self.mirrors.iter().any(|it| it.has_failed_flush(now));
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();

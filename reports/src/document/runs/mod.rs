@@ -322,6 +322,8 @@ fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
 /// Returns the sentences about the simulator, the load and the clients without which the results could mislead.
 fn caveats(results: &Results) -> impl Iterator<Item = String> {
     let plan = &results.plan;
+    let missing = results.not_simulated.iter();
+    let missing = missing.map(|it| format!("Not simulated: {it}"));
     let parts = results.not_validated.iter().join(", ");
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
     let cells = plan.corner_cells();
@@ -344,7 +346,7 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .unique()
         .collect_vec();
     let specs = cells.iter().take(plan.profiles.len()).map(|it| &it.spec);
-    chain!(parts, rates, coarse, clients::differences(specs))
+    chain!(missing, parts, rates, coarse, clients::differences(specs))
 }
 
 fn same_bytes() -> String {

@@ -2,12 +2,14 @@
 //! partitions with one consumer, and passes the records to one producer.
 
 mod clients;
+mod flush_watch;
 mod partition;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use self::clients::MirrorClients;
+use self::flush_watch::FlushWatch;
 use self::partition::MirrorPartition;
 use super::RETRY_BACKOFF;
 use super::timer_queue::TimerQueue;
@@ -22,9 +24,9 @@ use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, ProduceError};
 use crate::spec::{ClusterSpec, Effect, MirrorSpec, MirrorStop, Node};
 
-/// The longest wait of a stopping task for its records in flight: `offset.flush.timeout.ms` and
+/// The longest wait of a flush or a stopping task for the records in flight: `offset.flush.timeout.ms` and
 /// `task.shutdown.graceful.timeout.ms`.
-const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);
+const FLUSH_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 
 /// A pending step of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,6 +101,10 @@ pub(crate) struct MirrorTask {
     /// Whether the scenario has a fault for this mirror, which can revive a failed task.
     may_restart: bool,
     starts_at_end: bool,
+    /// Whether a real flush of this version waits for the records in flight.
+    flush_waits: bool,
+    flush_watch: FlushWatch,
+    end_of_load: SimTime,
     /// The normal time for one poll, and for sending its records.
     pub cycle: SimDuration,
 }
@@ -149,6 +155,9 @@ impl MirrorTask {
                     .iter()
                     .any(|it| matches!(it.effect, Effect::Mirror(index, ..) if index == mirror)),
                 starts_at_end: client.mirror_starts_at_end(),
+                flush_waits: client.mirror_flush_waits(),
+                flush_watch: FlushWatch::default(),
+                end_of_load: cluster.end_of_load(),
                 cycle,
             };
             let actor = format!("mirror {} task {number}", spec.name);
@@ -337,6 +346,7 @@ impl MirrorTask {
             }
             if let Some(&index) = self.by_target.get(&callback.partition) {
                 self.partitions[index].acknowledge(callback.records, clients);
+                self.flush_watch.on_acknowledged(&self.partitions, now);
             }
         }
         match self.phase {
@@ -351,13 +361,23 @@ impl MirrorTask {
         }
     }
 
+    /// Whether the run has used an offset that a real flush would have failed to store.
+    pub(crate) fn has_failed_flush(&self, now: SimTime) -> bool {
+        self.flush_watch.has_failed(now)
+    }
+
     fn flush(&mut self, clients: &mut MirrorClients<'_>) {
+        // No lag is sampled after the load. Only a restart can then read the flushed offsets.
+        let is_used = clients.cx.now <= self.end_of_load || self.faults > 0;
+        if self.flush_waits && is_used && self.partitions.iter().any(|it| it.needs_flush()) {
+            self.flush_watch.on_flush(&self.partitions, clients.cx.now);
+        }
         self.partitions.iter_mut().for_each(|it| it.flush(clients));
     }
 
     /// Stops the task until the fault ends. Returns whether that has an effect.
     ///
-    /// A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for the records in
+    /// A restart of a running task is graceful: it waits up to `FLUSH_TIMEOUT` for the records in
     /// flight, and then flushes. Any other stop is immediate and does not flush.
     pub(crate) fn start_fault(&mut self, how: MirrorStop, clients: &mut MirrorClients<'_>) -> bool {
         self.faults += 1;
@@ -366,7 +386,7 @@ impl MirrorTask {
             (MirrorStop::Graceful, Phase::Stopping) => {}
             (MirrorStop::Graceful, _) if self.is_running() => {
                 self.phase = Phase::Stopping;
-                self.set_timer(clients.cx.now + STOP_TIMEOUT, TaskStep::StopTimeout);
+                self.set_timer(clients.cx.now + FLUSH_TIMEOUT, TaskStep::StopTimeout);
                 self.run_callbacks(clients);
             }
             _ => self.end_task(Phase::Stopped, clients),
@@ -386,6 +406,7 @@ impl MirrorTask {
 
     /// Drops the task's timers and the records that it has not sent yet.
     fn end_task(&mut self, phase: Phase, clients: &mut MirrorClients<'_>) {
+        self.flush_watch.on_task_ended(clients.cx.now);
         clients.consumer.pause();
         clients.producer.abort(&mut clients.cx);
         for partition in &mut self.partitions {

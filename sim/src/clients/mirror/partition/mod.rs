@@ -197,6 +197,16 @@ impl MirrorPartition {
         }
     }
 
+    /// Returns the numbers of the records from the oldest unacknowledged one on.
+    pub(super) fn in_flight(&self) -> Range<u64> {
+        self.next_record - self.task.in_flight() as u64..self.next_record
+    }
+
+    /// Whether a flush would store another offset.
+    pub(super) fn needs_flush(&self) -> bool {
+        self.task.committable() != self.flushed_offset
+    }
+
     /// Returns the index of a record among those in flight.
     fn index_of(&self, record: u64) -> usize {
         self.task.in_flight() - (self.next_record - record) as usize
@@ -204,8 +214,7 @@ impl MirrorPartition {
 
     /// Records that the source has other records from `offset` on.
     fn mark_replaced(&mut self, offset: Offset, clients: &mut MirrorClients<'_>) {
-        let first = self.next_record - self.task.in_flight() as u64;
-        for (record, (at, is_acknowledged)) in (first..).zip(self.task.in_flight_records()) {
+        for (record, (at, is_acknowledged)) in self.in_flight().zip(self.task.in_flight_records()) {
             if at >= offset && !is_acknowledged {
                 self.replaced.insert(record);
             }
