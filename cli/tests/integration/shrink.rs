@@ -315,3 +315,18 @@ fn a_story_without_waits_follows_the_changed_or_the_named_partition() {
         assert!(story.starts_with(opening), "{story}");
     }
 }
+
+#[test]
+fn only_the_offset_reset_that_matters_stays() {
+    let shrunk = shrunk(
+        "title = 't'
+        duration = '30s'
+        brokers = 1
+        compare = 'kafka-4.4'
+        topic = [{ name = 'a', replicas = [1] }]
+        producer = [{ name = 'p', rate = '1/s' }]
+        share-group = [{ name = 's', alter.at = ['5s', '10s', '15s'], alter.to = [0, 100, 3] }]
+        expect = [{ that = 'the lag is never negative', holds = 'share_lag_min >= 0' }]",
+    );
+    assert_eq!(shrunk.scenario.file().share_groups[0].alter_to, [100]);
+}

@@ -70,6 +70,26 @@ fn every_library_scenario_can_be_the_base() {
 }
 
 #[test]
+fn the_lag_of_a_share_group_is_tested_with_offset_resets_and_failing_jobs() {
+    let base = random_cluster();
+    let (mut with_reset, mut with_failing_job) = (0, 0);
+    for seed in 0..2_000 {
+        let case = Case::draw(&base, &base.profiles()[0], seed);
+        if let [group] = &case.file().share_groups[..] {
+            let history = case.run(&mut NoObserver, None).history;
+            if history.evaluations.get(Property::LagExact) == Some(true.into()) {
+                with_reset += u32::from(!group.alter_at.is_empty());
+                with_failing_job += u32::from(group.release_times == Some(5));
+            }
+        }
+        if with_reset > 0 && with_failing_job > 0 {
+            return;
+        }
+    }
+    panic!("{with_reset} runs had a reset, and {with_failing_job} a failing job");
+}
+
+#[test]
 fn a_seed_gives_the_same_scenario_again() {
     let base = random_cluster();
     let text = |seed| format!("{:?}", Case::draw(&base, &base.profiles()[0], seed));

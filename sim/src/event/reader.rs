@@ -86,7 +86,7 @@ pub(crate) struct ShareView<'a> {
 pub(crate) enum SharePartitionEvent {
     /// The leader has read the persisted state, or the log start offset has moved.
     Moved,
-    /// An administrator has set the start offset.
+    /// An administrator has set the start offset. The leader still has the old state.
     Altered(Offset),
     WriteSent {
         will_fail: bool,

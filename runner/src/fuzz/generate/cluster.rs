@@ -372,10 +372,10 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         .share
         .is_some_and(|it| it.has_setting("share.acquire.mode"));
     let mode = random.maybe(2, &["record_limit"]).filter(|_| has_modes);
-    // The offsets are low, so that most logs have reached them.
+    // The low offsets mostly rewind the group. The others can skip records, or pass the log's end.
     let resets = (1..=random.pick(&[0, 0, 1, 3])).map(|number| {
         let at = Duration::from_millis(number * 7_000 + random.magnitude(1, 4_000));
-        (at, random.pick(&[0, 1, 3]))
+        (at, random.pick(&[0, 1, 3, 10, 30]))
     });
     let (alter_at, alter_to) = resets.unzip();
     let release_every = random.pick(&[None, Some(2), Some(3)]);
@@ -393,6 +393,8 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         release_times: release_every.and(random.maybe(3, &[2, 5])),
         reject_every: random.maybe(4, &[5]),
         forget_every: random.maybe(8, &[20]),
+        // A write or a reset can then fall between the two reads of a lag.
+        describe_gap: random.maybe(3, &[Duration::from_millis(600)]),
         alter_at,
         alter_to,
         ..ShareGroup::default()

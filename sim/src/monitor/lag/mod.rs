@@ -4,6 +4,7 @@
 //! for a reader that sends no request, and no peak falls between two samples.
 
 mod backlog;
+mod excuses;
 mod extremes;
 mod mirror;
 mod share;

@@ -1,7 +1,7 @@
-//! The true backlog of a share group's partition, the guarantees of `isrlab check share-lag`, and the
-//! conditions in which Kafka does not keep them.
+//! The true backlog of a share group's partition, and the guarantees of `isrlab check share-lag`.
 
 use super::Judge;
+use super::excuses::Excuses;
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
 use crate::event::{LagParts, LagSample, QuietRises};
@@ -16,21 +16,6 @@ use crate::summary::SHARE_RULE;
 use crate::view::View;
 
 const BY_VERSION: &str = "not promised for a share group by this version";
-
-/// The facts about a run that decide which guarantees are promised.
-#[derive(Clone, Copy, Debug, Default)]
-struct Conditions {
-    /// The highest high watermark and log start offset so far.
-    end_max: Offset,
-    log_start_max: Offset,
-    /// The highest offset that an administrator has set, and the time of the last such reset.
-    reset_max: Offset,
-    reset_at: Option<SimTime>,
-    /// When the summary behind the last known lag was read.
-    summary_at: SimTime,
-    writes_in_flight: u32,
-    has_failed_write: bool,
-}
 
 /// The lag that the group coordinator last reported, and when it read the inputs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,7 +33,8 @@ struct ReportedLag {
 pub(crate) struct ShareRecord {
     pub partition: PartitionIndex,
     settings: ShareSettings,
-    conditions: Conditions,
+    excuses: Excuses,
+    writes_in_flight: u32,
     /// When the group coordinator last read the summary, and the true number of completed offsets then.
     summary_read: (SimTime, Offset),
     /// The start offset before the latest write completed, and the end of the finished records after it.
@@ -80,7 +66,8 @@ impl ShareRecord {
         ShareRecord {
             partition,
             settings,
-            conditions: Conditions::default(),
+            excuses: Excuses::new(),
+            writes_in_flight: 0,
             summary_read: Default::default(),
             before_write: Default::default(),
             reported: ReportedLag::default(),
@@ -107,21 +94,13 @@ impl ShareRecord {
         committed: Offset,
         judge: &mut Judge<'_>,
     ) {
-        let (conditions, leader, end) = (&mut self.conditions, state.leader, state.high_watermark);
-        conditions.end_max = conditions.end_max.max(committed).max(end);
-        conditions.log_start_max = conditions.log_start_max.max(state.log_start);
+        let (leader, end) = (state.leader, state.high_watermark);
+        self.excuses.on_event(&event, state, committed);
         match event {
-            SharePartitionEvent::Moved => {}
-            SharePartitionEvent::Altered(offset) => {
-                conditions.reset_max = conditions.reset_max.max(offset);
-                conditions.reset_at = Some(judge.now);
-            }
-            SharePartitionEvent::WriteSent { will_fail } => {
-                conditions.writes_in_flight += 1;
-                conditions.has_failed_write |= will_fail;
-            }
+            SharePartitionEvent::Moved | SharePartitionEvent::Altered(_) => {}
+            SharePartitionEvent::WriteSent { .. } => self.writes_in_flight += 1,
             SharePartitionEvent::WriteReturned => {
-                conditions.writes_in_flight -= 1;
+                self.writes_in_flight -= 1;
                 self.before_write = (
                     leader.start_offset(),
                     end_of(leader, RecordState::is_terminal),
@@ -249,25 +228,10 @@ impl ShareRecord {
         state: ShareView<'_>,
         judge: &mut Judge<'_>,
     ) {
-        let (LagReport { lag, end }, conditions) = (report, self.conditions);
-        let (leader, (read_at, _)) = (state.leader, self.summary_read);
-        // A new leader can have a lower high watermark, and scenarios can set offsets above it.
-        let is_end_behind = end
-            < conditions
-                .end_max
-                .max(conditions.log_start_max)
-                .max(conditions.reset_max);
-        let behind = is_end_behind.then_some("not promised while the high watermark is behind");
-        let wrong_offsets = self.offset_defect().or(behind);
-        judge.check(LagNeverNegative, lag >= 0, wrong_offsets);
-
-        let has_failed = conditions.has_failed_write;
-        let wrong_state =
-            wrong_offsets.or(has_failed.then_some("not promised after a failed write"));
-        let excuse_since = |time| {
-            let was_reset = conditions.reset_at >= Some(time);
-            wrong_state.or(was_reset.then_some("not promised across an offset reset"))
-        };
+        let (LagReport { lag, end }, leader) = (report, state.leader);
+        let defect = self.offset_defect();
+        let excuse = |property| defect.or(self.excuses.of(property));
+        judge.check(LagNeverNegative, lag >= 0, excuse(LagNeverNegative));
         // The share coordinator stores a write before the leader gets the response.
         let pending = leader.runs().filter(|(_, it)| it.pending.is_some());
         let pending: Offset = pending.map(|(run, _)| run.len()).sum();
@@ -275,15 +239,13 @@ impl ShareRecord {
         judge.check(
             LagNeverUnderstated,
             lag >= backlog - pending,
-            excuse_since(read_at),
+            excuse(LagNeverUnderstated),
         );
         if let Some(rise) = self.rises.add(report) {
-            judge.check(LagMonotone, rise == 0, excuse_since(conditions.summary_at));
+            judge.check(LagMonotone, rise == 0, excuse(LagMonotone));
         }
-        self.conditions.summary_at = read_at;
-        if conditions.writes_in_flight == 0 && summary == state.persisted {
-            let deleted = (conditions.log_start_max > 0).then_some("not promised after a deletion");
-            judge.check(LagExact, lag == backlog, wrong_state.or(deleted));
+        if self.writes_in_flight == 0 && summary == state.persisted {
+            judge.check(LagExact, lag == backlog, excuse(LagExact));
         }
     }
 }

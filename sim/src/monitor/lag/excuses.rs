@@ -1,0 +1,191 @@
+//! The situations in which Kafka does not keep a guarantee of a share partition's lag.
+//!
+//! `isrlab check share-lag` shows each violation after a failed write, a deletion or an offset
+//! reset. Its log never shrinks, and it resets only to offsets in that log.
+
+use crate::event::reader::{SharePartitionEvent, ShareView};
+use crate::properties::Property::{self, *};
+use crate::protocol::Offset;
+
+/// The time from one offset reset to the next. A reset replaces the whole persisted state, and
+/// fences the writes in flight. So nothing from an earlier epoch can excuse a lag.
+#[derive(Clone, Copy, Debug, Default)]
+struct StateEpoch {
+    /// The offset that the reset set.
+    first_offset: Offset,
+    /// Whether the reset raised the backlog.
+    is_rewind: bool,
+    has_failed_write: bool,
+}
+
+/// The facts about a run that decide which guarantees its latest lag must keep.
+#[derive(Clone, Debug)]
+pub(super) struct Excuses {
+    /// The highest high watermark and log start offset so far.
+    end_max: Offset,
+    log_start_max: Offset,
+    /// Never empty. The last one is the current one.
+    epochs: Vec<StateEpoch>,
+    /// The epoch in which the group coordinator last read the summary.
+    read: usize,
+    /// The epochs of the summaries behind the last two known lags, the older one first.
+    reported: [usize; 2],
+    /// Whether the latest lag used an end offset below an offset that the group may have reached.
+    is_end_behind: bool,
+    /// Whether it used the start offset of a deleted record.
+    is_start_deleted: bool,
+}
+
+impl Excuses {
+    pub(super) fn new() -> Self {
+        Excuses {
+            end_max: 0,
+            log_start_max: 0,
+            epochs: vec![StateEpoch::default()],
+            read: 0,
+            reported: [0; 2],
+            is_end_behind: false,
+            is_start_deleted: false,
+        }
+    }
+
+    /// `committed` is the highest high watermark of any leader.
+    pub(super) fn on_event(
+        &mut self,
+        event: &SharePartitionEvent,
+        state: ShareView<'_>,
+        committed: Offset,
+    ) {
+        let (leader, end, current) = (state.leader, state.high_watermark, self.epochs.len() - 1);
+        self.end_max = self.end_max.max(committed).max(end);
+        self.log_start_max = self.log_start_max.max(state.log_start);
+        match *event {
+            SharePartitionEvent::Altered(offset) => self.epochs.push(StateEpoch {
+                first_offset: offset,
+                is_rewind: offset < leader.start_offset() + leader.delivery_complete_count(),
+                has_failed_write: false,
+            }),
+            SharePartitionEvent::WriteSent { will_fail } => {
+                self.epochs[current].has_failed_write |= will_fail;
+            }
+            SharePartitionEvent::SummaryRead => self.read = current,
+            SharePartitionEvent::Described { summary, lag, .. } => {
+                if lag.is_some() {
+                    self.reported = [self.reported[1], self.read];
+                }
+                // A new leader can have a lower high watermark, and scenarios can set offsets above it.
+                let set = self.log_start_max.max(self.epochs[self.read].first_offset);
+                self.is_end_behind = end < self.end_max.max(set);
+                self.is_start_deleted = summary.start_offset < self.log_start_max;
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns why the latest lag need not have a property; `None` if it must.
+    pub(super) fn of(&self, property: Property) -> Option<&'static str> {
+        let behind =
+            (self.is_end_behind).then_some("not promised while the high watermark is behind");
+        let deleted = self
+            .is_start_deleted
+            .then_some("not promised after a deletion");
+        let since_read = excuse_within(&self.epochs[self.read..]);
+        match property {
+            LagNeverNegative => behind,
+            LagNeverUnderstated => behind.or(since_read),
+            LagExact => behind.or(since_read).or(deleted),
+            LagMonotone => excuse_within(&self.epochs[self.reported[0]..=self.read]),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the excuse for comparing a value from the first of `epochs` with one from the last.
+fn excuse_within(epochs: &[StateEpoch]) -> Option<&'static str> {
+    if epochs.iter().any(|it| it.has_failed_write) {
+        Some("not promised after a failed write")
+    } else if epochs[1..].iter().any(|it| it.is_rewind) {
+        Some("not promised across an offset reset")
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SharePartitionEvent::*;
+    use super::*;
+    use crate::protocol::share::{SharePartition, ShareSettings, ShareState, share_offset};
+
+    const FAILED_WRITE: SharePartitionEvent = WriteSent { will_fail: true };
+
+    /// Returns the excused properties of the lag that follows `events`. The group begins at offset 5,
+    /// and the log ends at 10.
+    fn excused<const N: usize>(
+        log_start: Offset,
+        events: [SharePartitionEvent; N],
+    ) -> Vec<Property> {
+        let (mut excuses, mut persisted) = (Excuses::new(), ShareState::initialized(0, 5));
+        let mut summary = persisted.summary();
+        let mut emit = |event: &SharePartitionEvent, persisted: &ShareState| {
+            let mut leader = SharePartition::new(ShareSettings::default(), 0);
+            leader.initialize(Ok(persisted), 0).unwrap();
+            let state = ShareView {
+                leader: &leader,
+                persisted: persisted.summary(),
+                log_start,
+                high_watermark: 10,
+                truncated: 0,
+                first_offset: 5,
+                starts_at_end: false,
+                acknowledged: 0,
+            };
+            excuses.on_event(event, state, 10);
+        };
+        for event in events {
+            emit(&event, &persisted);
+            match event {
+                Altered(offset) => persisted.alter(offset),
+                SummaryRead => summary = persisted.summary(),
+                _ => {}
+            }
+        }
+        let response = share_offset(Ok(summary), Some(10));
+        emit(
+            &Described {
+                summary,
+                response,
+                lag: Some(response.lag),
+            },
+            &persisted,
+        );
+        let all = [LagNeverNegative, LagNeverUnderstated, LagExact, LagMonotone];
+        Vec::from_iter(all.into_iter().filter(|&it| excuses.of(it).is_some()))
+    }
+
+    #[test]
+    fn a_reset_excuses_only_comparisons_across_a_rewind() {
+        assert_eq!(excused(0, [Altered(4), SummaryRead]), [LagMonotone]);
+        assert_eq!(
+            excused(0, [SummaryRead, Altered(4)]),
+            [LagNeverUnderstated, LagExact]
+        );
+        assert_eq!(excused(0, [Altered(5), SummaryRead, Altered(10)]), []);
+    }
+
+    #[test]
+    fn a_reset_ends_the_excuses_of_the_state_that_it_replaces() {
+        for (cause, property) in [(FAILED_WRITE, LagExact), (Altered(11), LagNeverNegative)] {
+            assert!(excused(0, [cause, SummaryRead]).contains(&property));
+        }
+        for cause in [FAILED_WRITE, Altered(11)] {
+            assert_eq!(excused(0, [cause, Altered(10), SummaryRead]), [LagMonotone]);
+        }
+    }
+
+    #[test]
+    fn a_deletion_excuses_nothing_once_the_start_offset_has_passed_it() {
+        assert_eq!(excused(6, [SummaryRead]), [LagExact]);
+        assert_eq!(excused(5, [SummaryRead]), []);
+    }
+}
