@@ -49,7 +49,7 @@ fn profiles(results: &Results) -> Vec<&str> {
 /// Lists the conditions under which a property holds for every profile. `None` if there are none.
 pub(crate) fn holds_when(results: &Results, property: &str) -> Option<String> {
     let cells = cells(results, property);
-    let mut conditions = cells.iter().map(|cell| cell.when).unique().collect_vec();
+    let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
     conditions.retain(|when| {
         cells
             .iter()

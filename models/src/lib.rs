@@ -36,3 +36,10 @@ pub static CHECKS: [&check::Check; 6] = [
     &mirror_lag::CHECK,
     &share_lag::CHECK,
 ];
+
+/// Returns the check with this name or alias.
+pub fn find_check(name: &str) -> Option<&'static check::Check> {
+    CHECKS
+        .into_iter()
+        .find(|check| check.name == name || check.alias == Some(name))
+}

@@ -7,9 +7,9 @@ use clap::builder::PossibleValuesParser;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
-use isrlab_models::CHECKS;
 use isrlab_models::check::{Check, Request};
 use isrlab_models::parameter::{Parameter, ParameterKind, Values};
+use isrlab_models::{CHECKS, find_check};
 use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
 use isrlab_sim::engine::SimDuration;
@@ -70,7 +70,7 @@ pub(crate) struct Common {
     /// Show all counterexamples, in this detail
     #[arg(long, value_enum, help_heading = "Output")]
     pub show: Option<Show>,
-    /// Also print each single result, and what each search covered
+    /// Also print every property, each single result, and what each search covered
     #[arg(long, help_heading = "Output")]
     pub full: bool,
     #[command(flatten, next_help_heading = "Output")]
@@ -128,10 +128,6 @@ impl CheckArgs {
             strict: options.strict,
         })
     }
-}
-
-fn find_check(name: &str) -> Option<&'static Check> {
-    CHECKS.into_iter().find(|check| check.name == name)
 }
 
 /// Returns the command-line option for a parameter of a check.
@@ -200,11 +196,16 @@ impl<T: Args> Subcommand for ModelArgs<T> {
     fn augment_subcommands(command: Command) -> Command {
         let subcommand = |check: &Check| {
             let command = Command::new(check.name)
+                .visible_aliases(check.alias)
                 .about(check.about)
                 .args(check.parameters.iter().map(option));
             T::augment_args(command).after_help(EXIT_CODES)
         };
+        // The error for an unknown name shows the usage, and so the accepted names.
+        let names = CHECKS.map(|check| check.name).join("|");
+        let usage = format!("isrlab {} <{names}> [OPTIONS]", command.get_name());
         command
+            .override_usage(usage)
             .subcommand_required(true)
             .arg_required_else_help(true)
             .subcommands(CHECKS.into_iter().map(subcommand))

@@ -1,9 +1,9 @@
 //! Checks the built-in models.
 
 use isrlab_checker::{Limits, Report};
-use isrlab_models::CHECKS;
 use isrlab_models::check::Request;
 use isrlab_models::parameter::Values;
+use isrlab_models::{CHECKS, find_check};
 use isrlab_reports::document::check::{Detail, counterexample_text};
 use isrlab_runner::{CheckTotal, Outcome};
 
@@ -84,7 +84,7 @@ impl ModelCheck {
     /// If a name is unknown, a value or a file has a mistake, or two searches disagree.
     pub fn run(&self) -> Result<ModelResults, Error> {
         let name = &self.name;
-        let check = CHECKS.iter().find(|it| it.name == name).ok_or_else(|| {
+        let check = find_check(name).ok_or_else(|| {
             let accepted = CHECKS.map(|it| it.name).join(", ");
             Error::Invalid(format!("unknown check {name:?}; accepted are {accepted}"))
         })?;

@@ -16,7 +16,7 @@ use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::Gate;
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
-pub use results::{Cell, ProfileResult, Results, Sentence};
+pub use results::{Cell, Glossary, ProfileResult, Results, Sentence};
 pub use search::Progress;
 pub(crate) use search::Search;
 
@@ -29,6 +29,8 @@ use crate::replay::{Replay, ReplayError};
 pub struct Check {
     /// The subcommand of `isrlab check`.
     pub name: &'static str,
+    /// A second name: that of the scenario which replays the same ticket, such as `kafka-4485`.
+    pub alias: Option<&'static str>,
     /// The help text.
     pub about: &'static str,
     /// The first parameter selects the profiles.
@@ -148,9 +150,9 @@ pub(crate) struct StateSpace {
     /// The profile in a summary, with the user's changes to it.
     pub(crate) subject: String,
     /// The value of the parameter `condition` that selects it.
-    pub(crate) condition: Option<&'static str>,
+    pub(crate) condition: Option<String>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
-    pub(crate) when: &'static str,
+    pub(crate) when: String,
     pub(crate) replay: Arc<Replay>,
 }
 
@@ -163,7 +165,7 @@ impl StateSpace {
             profile: profile.to_owned(),
             subject: profile.to_owned(),
             condition: None,
-            when: "",
+            when: String::new(),
             replay: Arc::new(|_| Err(ReplayError::Unsupported(NO_REPLAY))),
         }
     }
@@ -178,8 +180,8 @@ impl StateSpace {
         pairs
             .map(|(condition, &profile)| {
                 Ok(Self {
-                    condition: Some(condition.name),
-                    when: condition.when,
+                    condition: Some(condition.name.to_owned()),
+                    when: condition.when.to_owned(),
                     ..build(profile, condition.faults)?
                 })
             })

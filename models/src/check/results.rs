@@ -32,6 +32,11 @@ pub struct Results {
     pub expects_documented: bool,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
+    /// The names that the summary and the table use.
+    pub glossaries: Vec<Glossary>,
+    /// The properties that are beside the check's question. Without a profile, the table omits them unless they fail.
+    #[serde(skip)]
+    pub secondary: &'static [&'static str],
     /// Each property as a sentence, with its result under each profile.
     pub sentences: Vec<Sentence>,
     /// For some profiles, where they come from in a word or two, such as "since 2.1".
@@ -54,6 +59,15 @@ pub struct Results {
     /// See [`Request::gate`].
     #[serde(skip)]
     pub gate: Gate,
+}
+
+/// A list of definitions.
+#[derive(Serialize)]
+pub struct Glossary {
+    /// The kind of the names, such as "Conditions".
+    pub title: &'static str,
+    /// Each name with its meaning.
+    pub entries: Vec<(String, String)>,
 }
 
 /// The result for one property of one model.
@@ -86,7 +100,7 @@ pub struct Cell {
     pub(crate) is_documented: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
-    pub(crate) when: &'static str,
+    pub(crate) when: String,
     /// An index into [`Results::reports`].
     pub(crate) report: usize,
     /// A model that has the property, for stateright's Explorer.
@@ -121,7 +135,7 @@ impl Cell {
             comparison,
             unit: None,
             checker,
-            when: "",
+            when: String::new(),
             report: 0,
             scenario,
         }
@@ -187,6 +201,21 @@ impl Sentence {
 }
 
 impl Results {
+    /// Adds a glossary of names and their meanings, unless there are none.
+    pub(crate) fn define(
+        &mut self,
+        title: &'static str,
+        entries: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
+    ) {
+        let entries = entries
+            .into_iter()
+            .map(|(name, meaning)| (name.into(), meaning.into()))
+            .collect_vec();
+        if !entries.is_empty() {
+            self.glossaries.push(Glossary { title, entries });
+        }
+    }
+
     /// Adds a report for each state space, and compares them with the expected results.
     pub(super) fn add(&mut self, spaces: &[StateSpace], reports: Vec<Report>) {
         let table = table();
@@ -202,9 +231,9 @@ impl Results {
                 let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
                 self.matrix.push(Cell {
                     profile: space.profile.clone(),
-                    condition: space.condition.map(str::to_owned),
+                    condition: space.condition.clone(),
                     model: report.model.clone(),
-                    when: space.when,
+                    when: space.when.clone(),
                     is_documented: is_documented(&table, &report.model, &property.name),
                     report: self.reports.len(),
                     ..Cell::new(

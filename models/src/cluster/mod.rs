@@ -47,6 +47,7 @@ const ALLOWED_LOSS: &str =
 
 pub(crate) static CHECK: Check = Check {
     name: "cluster",
+    alias: None,
     about: "Data safety of the simulator's own brokers and controller, under faults and late messages",
     parameters: &[
         Parameter::names(

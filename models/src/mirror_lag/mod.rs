@@ -74,6 +74,7 @@ const CONDITIONS: [Condition<MirrorConstants>; 6] = [
 
 pub(crate) static CHECK: Check = Check {
     name: "mirror-lag",
+    alias: Some("kafka-14112"),
     about: "MirrorMaker 2's replication offset lag (KAFKA-14112, KIP-971)",
     parameters: &[
         Parameter::names(

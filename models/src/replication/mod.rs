@@ -34,6 +34,7 @@ pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 
 pub(crate) static CHECK: Check = Check {
     name: "replication",
+    alias: None,
     about: "Data safety in five generations of log truncation, after Kafka's TLA+ specification",
     parameters: &[
         Parameter::names(

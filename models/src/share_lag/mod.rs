@@ -77,6 +77,7 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
 
 pub(crate) static CHECK: Check = Check {
     name: "share-lag",
+    alias: Some("kip-1226"),
     about: "The reported lag of a share partition (KIP-1226)",
     parameters: &[
         Parameter::names(

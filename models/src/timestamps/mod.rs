@@ -23,6 +23,7 @@ use profile::{CONDITIONS, TimestampProfile};
 
 pub(crate) static CHECK: Check = Check {
     name: "timestamps",
+    alias: Some("kafka-3026"),
     about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
     parameters: &[
         Parameter::names(

@@ -4,17 +4,18 @@
 //! *premise* is true in the states that test it. A *bound* is the size limit of a model, but an
 //! *exact bound* is a value that the search computed for a property.
 
-use isrlab_models::check::{Cell as PropertyResult, Results};
+use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{ExitCode, Outcome, VERSION};
 use itertools::Itertools;
-use maud::{Markup, Render};
+use maud::{Markup, Render, html};
 use serde_json::json;
+use textwrap::Options;
 
 use super::counterexample::diagram;
 pub use super::counterexample::{Detail, counterexample_text};
 use super::property_table::{PropertyTable, mark};
-use super::text::WIDTH;
+use super::text::{WIDTH, wrapped_lines};
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed};
@@ -38,6 +39,7 @@ pub struct CheckView {
 /// Builds the document. `outcome` is that of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
     let sections = [
+        Section::new("definitions", "Definitions", glossaries(&check.glossaries)).titled(false),
         Section::new("properties", "Properties", overview(check, outcome, view)).titled(false),
         Section::new(
             "counterexamples",
@@ -178,9 +180,54 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
     }
 }
 
+/// Lists each glossary under its title. All meanings start in the same column.
+fn glossaries(glossaries: &[Glossary]) -> Vec<Block> {
+    let entries = glossaries.iter().flat_map(|it| &it.entries);
+    let width = entries.map(|(name, _)| name.len()).fold(0, usize::max);
+    let indent = " ".repeat(width + 4);
+    let block = |Glossary { title, entries }: &Glossary| {
+        let mut lines = entries.iter().flat_map(|(name, meaning)| {
+            let name = format!("  {name:width$}  ");
+            wrapped_lines(
+                meaning,
+                Options::new(WIDTH)
+                    .initial_indent(&name)
+                    .subsequent_indent(&indent),
+            )
+        });
+        let page = html! {
+            h3 { (title) }
+            dl.facts { @for (name, meaning) in entries { dt { (name) } dd { (meaning) } } }
+        };
+        Block::Rendered(format!("{title}\n{}\n", lines.join("\n")), page)
+    };
+    glossaries.iter().map(block).collect()
+}
+
+/// Whether the table leaves a property to `--full`.
+fn is_omitted(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
+    let name = &sentence.property;
+    let is_requested = view.full || view.properties.contains(name) || check.gate.requires(name);
+    let fails = check
+        .matrix
+        .iter()
+        .any(|it| it.fails && it.property == *name);
+    check.expects_documented && check.secondary.contains(&name.as_str()) && !is_requested && !fails
+}
+
 /// Returns the table of properties, and below it what was searched.
 fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
-    let table = PropertyTable::new(check);
+    let (omitted, shown): (Vec<_>, Vec<_>) = check
+        .sentences
+        .iter()
+        .partition(|it| is_omitted(it, check, view));
+    let table = PropertyTable::new(check, &shown);
+    let omitted = (!omitted.is_empty()).then(|| {
+        format!(
+            "--full adds {}.",
+            listed(omitted.iter().map(|it| &it.property))
+        )
+    });
     let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
     let mut extent = format!(
         "Searched {} in {} (stateright).",
@@ -193,7 +240,11 @@ fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
     let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
     let command =
         (view.counterexample_command.iter().filter(|_| shows_none)).map(|command| why(command));
-    let notes = check.searched.iter().chain([&extent]).map(Block::note);
+    let notes = omitted
+        .iter()
+        .chain(&check.searched)
+        .chain([&extent])
+        .map(Block::note);
     [Block::Rendered(table.text(), table.render())]
         .into_iter()
         .chain(notes)

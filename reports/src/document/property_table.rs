@@ -97,8 +97,7 @@ impl Entry {
 }
 
 impl PropertyTable {
-    pub(crate) fn new(check: &Results) -> Self {
-        let sentences = &check.sentences;
+    pub(crate) fn new(check: &Results, sentences: &[&Sentence]) -> Self {
         let results = || sentences.iter().flat_map(|it| &it.results);
         let profiles = results().map(|it| &it.profile).unique().collect_vec();
         let conditions = results()
@@ -125,7 +124,7 @@ impl PropertyTable {
             let names = conditions.iter().map(|it| it.unwrap_or("result"));
             let names = lists_profiles.then_some("profile").into_iter().chain(names);
             names
-                .map(|name| name.split_inclusive('-').map_into().collect())
+                .map(|name| name.split_inclusive(['-', '+']).map_into().collect())
                 .collect()
         };
         let row = |sentence: &Sentence| {
@@ -191,6 +190,7 @@ impl PropertyTable {
                 sentences
                     .iter()
                     .filter(|it| it.kind == kind)
+                    .copied()
                     .map(row)
                     .collect_vec(),
             )

@@ -71,6 +71,7 @@ Broker 3 may stop, or with --reads behaves like broker 2 [default: diligent and 
 /// The parameters and the searches of `isrlab check isr`.
 pub static CHECK: Check = Check {
     name: "isr",
+    alias: Some("kafka-4485"),
     about: "The guarantees of each ISR profile, and the promises of KAFKA-4485",
     parameters: &[
         Parameter::names(
