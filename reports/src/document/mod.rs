@@ -118,6 +118,11 @@ impl Section {
         }
     }
 
+    /// Omits the section from terminal text.
+    fn on_page(self) -> Self {
+        Section::new(self.id, &self.title, [Block::on_page(self.blocks)])
+    }
+
     /// Decides whether terminal text has the title.
     fn titled(mut self, has_title_in_text: bool) -> Self {
         self.has_title_in_text = has_title_in_text;

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use isrlab_runner::{
     CheckKind, CheckTotal, Finding, NOT_OBSERVED, ONLY_IF, Outcome, Plan, Results, Status,
 };
+use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
 use super::NAMED_MAX;
@@ -161,11 +162,13 @@ pub(crate) fn tally(
     } else {
         grouped(untested).into_iter().map(describe).join(", ")
     };
+    let latest = Profile::latest(None, None);
+    let has_latest = results.plan.profiles.contains(&latest);
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
         (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
-        is_example.then(|| "Also try --profile kafka-4.4.".to_owned()),
+        (is_example && !has_latest).then(|| format!("Also try --profile {}.", latest.name())),
         results.model_violation().map(|(profile, violation)| {
             format!("Under {profile}, the run repeats the model's, in which {violation}.")
         }),

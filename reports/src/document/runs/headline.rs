@@ -61,15 +61,24 @@ struct Harm<'a> {
 }
 
 /// Returns the verdict of a replay or a sweep.
-pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
+///
+/// `answers` are clauses that compare lag formulas or timestamp policies in one seed. They lead a brief report.
+pub(crate) fn verdict(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict {
     let results = grid.results;
     let mut clauses = clauses(grid, worst_check(results));
-    if !has_harm(results)
+    if checks::is_brief(results) && !answers.is_empty() {
+        // One clause explains the mark.
+        clauses.truncate(usize::from(results.outcome() > Outcome::Passed));
+        clauses.splice(..0, answers.drain(..));
+    } else if !has_harm(results)
         && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
     {
         clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
     }
     let mut remarks = Vec::new();
+    if results.plan.seeds.count == 1 {
+        remarks.extend(answers.iter().map(|it| human::capitalized(it) + "."));
+    }
     if !grid.keys.is_empty() {
         clauses.splice(..0, grids::tally(results));
         remarks = grids::remarks(grid);

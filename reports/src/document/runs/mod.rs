@@ -15,7 +15,7 @@ mod story;
 mod timestamps;
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic, VERSION};
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Plan, Results, Statistic, VERSION};
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -98,27 +98,8 @@ fn simulated(
             _ => 0,
         });
     let figures = Section::new("figures", "Figures", figures.map(Block::from));
-    let mut sections = vec![first, figures];
-    let of_worst_seed = non_empty([
-        Section::new("backlog", "Backlog", lag::backlogs(details)),
-        Section::new("lag", "Reported lag", lag::accuracy(details)),
-        Section::new("timestamps", "Timestamps", timestamps::blocks(details)),
-        Section::new(
-            "bottlenecks",
-            "Capacity and operations",
-            capacity::blocks(details),
-        ),
-        Section::new("incidents", "Incidents", incidents::blocks(details)),
-    ]);
-    if plan.seeds.count > 1 && !details.runs.is_empty() && !of_worst_seed.is_empty() {
-        let note = format!(
-            "The details below are those of the worst seed, {}.",
-            details.runs[0].record.seed
-        );
-        sections[0].blocks.push(Block::Note(note));
-    }
-    sections.extend(of_worst_seed);
     let (problems, is_brief) = (checks::problems(results), checks::is_brief(results));
+    let mut sections = arranged(plan, [first, figures], details, is_brief);
     let mut list = checks::list(results, &problems, checks::quote);
     if is_brief {
         list = Block::on_page([list]);
@@ -137,8 +118,55 @@ fn simulated(
         Section::new("metrics", "All metrics", all_metrics(grid)),
         reproduce(results, &same_bytes()),
     ]);
-    let verdict = headline::verdict(grid);
+    let answers = Vec::new();
+    let verdict = headline::verdict(grid, answers);
     document(results, scope(grid), verdict, sections, folder)
+}
+
+/// Adds the sections about the details of one seed, and puts the most relevant first.
+///
+/// Lags and timestamps precede the results, unless those are about several seeds, or an ISR or a leader changed.
+/// If the report then `is_brief`, the terminal shows only their comparisons.
+fn arranged(
+    plan: &Plan,
+    [mut results, figures]: [Section; 2],
+    details: &Details,
+    is_brief: bool,
+) -> Vec<Section> {
+    let backlog = Section::new("backlog", "Backlog", lag::backlogs(details));
+    let comparisons = non_empty([
+        Section::new("lag", "Reported lag", lag::accuracy(details)),
+        Section::new("timestamps", "Timestamps", timestamps::blocks(details)),
+    ]);
+    let cluster = non_empty([
+        Section::new(
+            "bottlenecks",
+            "Capacity and operations",
+            capacity::blocks(details),
+        ),
+        Section::new("incidents", "Incidents", incidents::blocks(details)),
+    ]);
+    if plan.seeds.count > 1
+        && comparisons.len() + cluster.len() > 0
+        && let Some(run) = details.runs.first()
+    {
+        let seed = run.record.seed;
+        let note = format!("The details below are those of the worst seed, {seed}.");
+        results.blocks.push(Block::Note(note));
+    }
+    let has_changes = details.runs.iter().any(|run| {
+        [MetricId::IsrShrinks, MetricId::LeaderChanges]
+            .into_iter()
+            .any(|metric| run.record.value(metric) > Some(0.0))
+    });
+    if comparisons.is_empty() || plan.seeds.count > 1 || has_changes {
+        chain!([results, figures, backlog], comparisons, cluster).collect()
+    } else if is_brief {
+        let others = chain!([backlog, results], cluster).map(Section::on_page);
+        chain!(comparisons, [figures], others).collect()
+    } else {
+        chain!([backlog], comparisons, [figures, results], cluster).collect()
+    }
 }
 
 /// Adds the list of files. `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
