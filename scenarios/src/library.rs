@@ -116,13 +116,10 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     (
         "Lag of mirrors and share groups",
         entries!["library/lag":
-            "mirror-lag",
-            "mirror-backlog",
-            "mirror-lag-idle",
-            "mirror-lag-restart",
+            "kafka-14112",
             "mirror-lag-gaps",
             "mirror-lag-source-recreated",
-            "share-lag",
+            "kip-1226",
             "share-lag-failed-writes",
             "share-lag-loses-acquired",
             "share-lag-moves-back",

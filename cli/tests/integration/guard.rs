@@ -165,7 +165,7 @@ fn runs_have_the_same_events_on_every_platform() {
         "kafka-4485",
         "broker-killed",
         "forgotten-proposal",
-        "mirror-backlog",
+        "kafka-14112",
         "broker-replaced",
     ] {
         let scenario = Scenario::from_library(name).unwrap();

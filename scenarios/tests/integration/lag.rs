@@ -14,14 +14,17 @@ fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     simulate(&spec, 1, observer)
 }
 
-/// A library scenario with one text replaced by another.
+/// Returns a library scenario or a case.
+fn scenario(name: &str) -> Scenario {
+    Scenario::from_library(name).unwrap_or_else(|_| crate::cases::load(name, ""))
+}
+
+/// A scenario with one text replaced by another.
 fn changed(name: &str, from: &str, to: &str) -> Result<Scenario, String> {
-    let entry = isrlab_scenarios::library()
-        .iter()
-        .find(|entry| entry.name == name)
-        .expect("in the library");
-    assert!(entry.text.contains(from), "{name} has no {from}");
-    Scenario::parse(&entry.text.replace(from, to), "changed.toml")
+    let scenario = scenario(name);
+    let text = scenario.source_text();
+    assert!(text.contains(from), "{name} has no {from}");
+    Scenario::parse(&text.replace(from, to), "changed.toml")
         .map_err(|error| error.to_string())
 }
 
@@ -80,7 +83,7 @@ fn a_mirror_is_sampled_once_for_each_rule() {
         }
     }
     let mut samples = Samples::default();
-    summary(&Scenario::from_library("mirror-lag").unwrap(), &mut samples);
+    summary(&scenario("mirror-lag"), &mut samples);
     // At 1.05 s record 10 is produced just now or not yet; 0 to 5 are acknowledged.
     let truth = samples.0[0].2;
     assert!((4..=5).contains(&truth), "{truth}");

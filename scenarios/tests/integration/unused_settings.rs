@@ -123,7 +123,7 @@ fn a_default_that_a_link_or_broker_of_the_user_hides_is_unused() {
 
 #[test]
 fn a_default_latency_applies_to_a_mirror_or_is_unused() {
-    let library = Scenario::from_library("mirror-backlog").unwrap();
+    let library = Scenario::from_library("kafka-14112").unwrap();
     let own = Scenario::parse(&format!("# Mine.\n{}", library.source_text()), "own").unwrap();
     for (scenario, pair, keeps_latency, unused) in [
         (&library, "latency=7ms", false, 0),

@@ -8,8 +8,8 @@ use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
 
-fn spec(name: &str) -> ClusterSpec {
-    let scenario = Scenario::from_library(name).unwrap();
+fn spec() -> ClusterSpec {
+    let scenario = Scenario::parse(include_str!("../cases/lag/share-lag.toml"), "share-lag").unwrap();
     scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
 }
 
@@ -29,7 +29,7 @@ proptest! {
         fail_overs in prop::collection::btree_set(1u64..15_000, 0..4),
         alterations in prop::collection::btree_map(1u64..15_000, 0i64..100, 0..3),
     ) {
-        let mut spec = spec("share-lag");
+        let mut spec = spec();
         let group = &mut spec.lag.share_groups[0];
         group.fail_overs = fail_overs.into_iter().map(SimTime::from_millis).collect();
         // Alter only to offsets that exist by then. An offset above the end would make the lag negative.
