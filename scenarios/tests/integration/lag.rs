@@ -24,8 +24,7 @@ fn changed(name: &str, from: &str, to: &str) -> Result<Scenario, String> {
     let scenario = scenario(name);
     let text = scenario.source_text();
     assert!(text.contains(from), "{name} has no {from}");
-    Scenario::parse(&text.replace(from, to), "changed.toml")
-        .map_err(|error| error.to_string())
+    Scenario::parse(&text.replace(from, to), "changed.toml").map_err(|error| error.to_string())
 }
 
 #[test]

@@ -9,7 +9,8 @@ use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
 
 fn spec() -> ClusterSpec {
-    let scenario = Scenario::parse(include_str!("../cases/lag/share-lag.toml"), "share-lag").unwrap();
+    let scenario =
+        Scenario::parse(include_str!("../cases/lag/share-lag.toml"), "share-lag").unwrap();
     scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
 }
 

@@ -109,6 +109,9 @@ pub struct Backlog {
     peak: Peak,
     /// The highest peak after which the reader caught up, in records.
     cleared: i64,
+    /// The records that came back because the reader's position moved back. They did not arrive,
+    /// so `trend` omits them.
+    returned: i64,
     trend: Trend,
 }
 
@@ -175,7 +178,9 @@ impl Backlog {
     pub(super) fn record_sum<'a>(&mut self, at: SimTime, parts: impl Iterator<Item = &'a Self>) {
         let (mut records, mut processed, mut wait) = (0, 0, SimDuration::ZERO);
         self.task = TaskState::Running;
+        self.returned = 0;
         for part in parts {
+            self.returned += part.returned;
             records += part.records;
             processed += part.processed;
             wait = wait.max(part.wait);
@@ -191,6 +196,11 @@ impl Backlog {
     /// `end`.
     fn add(&mut self, at: SimTime, records: i64, processed: u64, span: Range<Offset>) {
         let wait = self.follow_probe(at, records, &span);
+        if span.start < self.oldest {
+            let arrived = (span.end - self.end).max(0);
+            let done = processed.saturating_sub(self.processed) as i64;
+            self.returned += (records - (self.records + arrived - done)).max(0);
+        }
         self.oldest = span.start;
         self.end = span.end;
         self.update(at, records, processed, wait);
@@ -236,7 +246,7 @@ impl Backlog {
         self.at = at;
         self.records = records;
         self.processed = processed;
-        self.trend.add(at, records);
+        self.trend.add(at, records - self.returned);
     }
 
     /// Returns the new `wait`, and starts a new probe if the reader has passed the current one.
@@ -430,6 +440,21 @@ mod tests {
         let backlog = queue(60, |step| (if step % 50 == 1 { 1_000 } else { 0 }, 15));
         assert_eq!(backlog.outlook(), Outlook::Grows);
         assert!((40.0..60.0).contains(&backlog.growth_per_s()));
+    }
+
+    #[test]
+    fn only_arrivals_make_a_backlog_grow() {
+        // Ten records arrive in each step, and every second step moves the position back by 30.
+        let is_growing = [10, 9].map(|capacity| {
+            let (mut backlog, mut oldest) = (Backlog::default(), 10_000);
+            for step in 1..=200 {
+                oldest += capacity - if step % 2 == 0 { 30 } else { 0 };
+                let (at, end) = (SimTime::from_millis(step as u64 * 100), 10_000 + step * 10);
+                backlog.add(at, end - oldest, (step * capacity) as u64, oldest..end);
+            }
+            backlog.is_growing()
+        });
+        assert_eq!(is_growing, [false, true]);
     }
 
     #[test]
