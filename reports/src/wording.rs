@@ -3,6 +3,8 @@
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::TimeMs;
+use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_sim::summary::metric::{OverSeeds, Unit};
 
 use crate::human;
@@ -132,4 +134,23 @@ pub(crate) fn evidence(check: &Check) -> String {
         time_label(check),
         check.evidence
     )
+}
+
+/// Describes a topic's timestamp type and limits, such as `CreateTime with a limit of 10 s`.
+pub(crate) fn timestamp_policy(policy: &TimestampPolicy) -> String {
+    if policy.timestamp_type == TimestampType::LogAppendTime {
+        return policy.timestamp_type.to_string();
+    }
+    let limit = |ms: TimeMs| (ms < TimeMs::MAX).then(|| human::duration(ms.as_millis() as f64));
+    let limits = match (
+        limit(policy.limits.after_max),
+        limit(policy.limits.before_max),
+    ) {
+        (None, None) => "no limit".to_owned(),
+        (Some(ahead), None) => format!("a limit of {ahead} ahead"),
+        (None, Some(behind)) => format!("a limit of {behind} behind"),
+        (Some(ahead), Some(behind)) if ahead == behind => format!("a limit of {ahead}"),
+        (Some(ahead), Some(behind)) => format!("limits of {ahead} ahead and {behind} behind"),
+    };
+    format!("CreateTime with {limits}")
 }

@@ -128,7 +128,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     (
         "Timestamps",
         entries!["library/timestamps":
-            "timestamps",
+            "kafka-3026",
             "timestamps-failover",
             "timestamps-units",
             "timestamps-retries",

@@ -76,7 +76,7 @@ test("the results table fits a phone", async ({ report, open }) => {
 for (const [subject, args, selector] of [
   ["mirror lag", ["kafka-14112"], "[data-figure=lag] img"],
   ["share group lag", ["kip-1226"], "[data-figure=lag] img"],
-  ["timestamps", ["timestamps"], "[data-figure=timestamps] img"],
+  ["timestamps", ["kafka-3026"], "[data-figure=timestamps] img"],
   ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "img[alt*='worst of 3']"],
   ["a failed check", ["kafka-1211", "--require", "committed-is-kept"], ".verdict.bad"],
 ]) {

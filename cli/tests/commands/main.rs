@@ -13,7 +13,7 @@ use common::{Lab, SMALL};
 /// KAFKA-4485, KAFKA-14112, KIP-1226 and KAFKA-3026.
 #[test]
 fn the_scenarios_of_the_tickets_meet_their_expectations() {
-    for name in ["kafka-4485", "kafka-14112", "kip-1226", "timestamps"] {
+    for name in ["kafka-4485", "kafka-14112", "kip-1226", "kafka-3026"] {
         let line = format!("isrlab replay {name} --strict --no-files");
         Lab::new().run_line(&line).code(0);
     }

@@ -146,17 +146,28 @@ fn the_guide_to_your_cluster_works() {
 }
 
 #[test]
-fn the_findings_on_lags_and_timestamps_work() {
+fn the_findings_on_lags_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/lag.md");
     reader.assert_drew(
         "isrlab-out/mirror-lag-idle/lag.svg",
         "docs/findings/mirror-lag.svg",
     );
-    reader.follow("docs/findings/timestamps.md");
-    for (model, lines) in [("mirror-lag", 39), ("share-lag", 35), ("timestamps", 35)] {
+    for (model, lines) in [("mirror-lag", 39), ("share-lag", 35)] {
         assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], lines);
     }
+}
+
+#[test]
+fn the_findings_on_timestamps_work() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/findings/timestamps.md");
+    reader.assert_drew(
+        "isrlab-out/kafka-3026/timestamps.svg",
+        "docs/findings/timestamps.svg",
+    );
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 30);
+    assert_fits_screen(&reader.outputs["isrlab check timestamps"], 35);
 }
 
 /// The request rate at which the old rule begins to remove followers: ln(T / r) / r, with a lag time T of 10 s.

@@ -17,3 +17,32 @@ fn a_limit_on_timestamps_does_not_pass_before_an_election() {
     )
     .out_has("cut short");
 }
+
+#[test]
+fn the_table_has_the_time_of_each_wrapper() {
+    let lab = lab();
+    lab.run_line("isrlab replay kafka-3026 --out out").code(0);
+    let rows = lab.rows("out/timestamps.csv");
+    assert_eq!(rows.len(), 3 * 135);
+    for batch in rows.chunks(3) {
+        let newest = &batch[2];
+        let expected = match (&*newest["topic"], &*newest["outcome"]) {
+            (_, "rejected") => "",
+            ("before", _) => &newest["sent_ms"],
+            ("limited", _) => "-1",
+            _ => &newest["broker_clock_ms"],
+        };
+        assert!(
+            batch.iter().all(|it| it["wrapper_ms"] == expected),
+            "{batch:?}"
+        );
+    }
+}
+
+#[test]
+fn the_answer_follows_the_limit() {
+    let got = lab().run_line(
+        "isrlab replay kafka-3026 --set topic.limited.max.message.time.difference.ms=14s",
+    );
+    got.out_has("CreateTime with a limit of 14 s rejected 60 of 135 records");
+}

@@ -36,7 +36,7 @@ impl Describe for Timestamps {
     }
 
     fn title(&self) -> String {
-        format!("timestamps {}, {}", self.profile.name, self.bound())
+        format!("timestamps {}, {}", self.rules, self.bound())
     }
 
     fn bound(&self) -> String {

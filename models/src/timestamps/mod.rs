@@ -6,20 +6,20 @@
 //!
 //! [`append`]: isrlab_sim::protocol::timestamp::append
 
-use isrlab_checker::Verdict;
-use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::timestamp::TimestampRules;
 
-use crate::check::{Check, Models, Results, StateSpace};
-use crate::lag_summary::{cells, holds_when, set_summary, violated_when};
+use crate::check::{Check, Models, StateSpace};
 use crate::parameter::Parameter;
 
 mod describe;
 mod model;
 mod profile;
 mod state;
+mod summary;
 
 use model::{TimestampConstants, Timestamps};
-use profile::{CONDITIONS, TimestampProfile};
+use profile::{CONDITIONS, DEFAULT_RULES};
+use summary::summarize;
 
 pub(crate) static CHECK: Check = Check {
     name: "timestamps",
@@ -28,11 +28,11 @@ pub(crate) static CHECK: Check = Check {
     parameters: &[
         Parameter::names(
             "profile",
-            || TimestampProfile::ALL.map(|profile| profile.name).to_vec(),
+            || TimestampRules::NAMES.to_vec(),
             "Check only this profile; repeatable. proposed-3026 is the ticket, and kafka-* are \
              releases [default: proposed-3026, kafka-0.10, kafka-4.0]",
         )
-        .covering(TimestampProfile::covering),
+        .covering(|profile| profile.timestamp_rules.map(TimestampRules::name)),
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
@@ -55,38 +55,15 @@ pub(crate) static CHECK: Check = Check {
         };
         let profiles = values.chosen_or(
             "profile",
-            &TimestampProfile::ALL,
-            |profile| profile.name,
-            |profile| matches!(profile.name, "proposed-3026" | "kafka-0.10" | "kafka-4.0"),
+            &TimestampRules::ALL,
+            |rules| rules.name(),
+            |rules| DEFAULT_RULES.contains(rules),
         );
         let conditions = values.chosen("condition", &CONDITIONS, |it| it.name);
         StateSpace::matrix(&conditions, &profiles, |profile, condition| {
             let model = Timestamps::new(profile, condition, constants)?;
-            Ok(StateSpace::new(profile.name, model))
+            Ok(StateSpace::new(profile.name(), model))
         })
     }),
     summarize,
 };
-
-fn summarize(results: &mut Results) {
-    let holds = |property, text| Some(format!("{text} {}.", holds_when(results, property)?));
-    let violated = |property, text| {
-        let when = violated_when(results, cells(results, property))?;
-        Some(format!("{text} {when}."))
-    };
-    let limits = Property::CreateTimeWithinLimits.name();
-    let monotone = Property::LogAppendTimeMonotonic.name();
-    let falls = cells(results, "monotone-on-election")
-        .iter()
-        .any(|cell| cell.verdict == Verdict::Violated);
-    let summary = [
-        holds(monotone, "LogAppendTime is monotone within a leader epoch"),
-        violated(monotone, "LogAppendTime can fall"),
-        falls.then(|| "LogAppendTime can fall when the leader changes.".to_owned()),
-        holds(limits, "The limits on CreateTime hold"),
-        violated(limits, "The limits can fail"),
-    ];
-    let summary = summary.into_iter().flatten().collect();
-    let origins = TimestampProfile::ALL.map(|profile| (profile.name, profile.origin));
-    set_summary(results, summary, &origins);
-}

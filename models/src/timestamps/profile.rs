@@ -1,46 +1,15 @@
 //! The rules, and the conditions under which they are checked.
 
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::timestamp::TimestampRules;
+use isrlab_sim::protocol::timestamp::{TimestampRules, TimestampType};
 
 use crate::check::Condition;
 
-/// A way to validate timestamps.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct TimestampProfile {
-    pub name: &'static str,
-    pub(super) origin: &'static str,
-    pub(super) rules: TimestampRules,
-}
-
-const fn release(name: &'static str, rules: TimestampRules) -> TimestampProfile {
-    TimestampProfile {
-        name,
-        origin: "released",
-        rules,
-    }
-}
-
-impl TimestampProfile {
-    /// The other [`TimestampRules`] change nothing that the model stores.
-    pub(crate) const ALL: [Self; 5] = [
-        Self {
-            origin: "proposal",
-            ..release("proposed-3026", TimestampRules::Kafka3026)
-        },
-        release("kafka-0.10", TimestampRules::V0_10),
-        release("kafka-0.11", TimestampRules::V0_11),
-        release("kafka-3.6", TimestampRules::V3_6),
-        release("kafka-4.0", TimestampRules::V4_0),
-    ];
-
-    /// Returns the name of the one with the timestamp rules of a simulator's profile.
-    pub(super) fn covering(profile: Profile) -> Option<&'static str> {
-        let rules = profile.timestamp_rules?;
-        let covers = |it: &Self| it.rules <= rules;
-        Some(Self::ALL.into_iter().rfind(covers)?.name)
-    }
-}
+/// The rules that are checked by default: the ticket's, and the first and latest released ones.
+pub(super) const DEFAULT_RULES: [TimestampRules; 3] = [
+    TimestampRules::Proposed3026,
+    TimestampRules::V0_10,
+    TimestampRules::V4_0,
+];
 
 /// A topic's timestamp type, and the fault of its brokers or producers.
 #[derive(Clone, Copy, Debug, PartialEq, strum::Display)]
@@ -54,6 +23,15 @@ pub(crate) enum TimestampCondition {
     ClockBack,
 }
 
+impl TimestampCondition {
+    pub(super) fn timestamp_type(self) -> TimestampType {
+        match self {
+            Self::CreateTime | Self::Overflow => TimestampType::CreateTime,
+            Self::LogAppendTime | Self::ClockBack => TimestampType::LogAppendTime,
+        }
+    }
+}
+
 pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
     Condition {
         name: "create-time",
@@ -62,7 +40,7 @@ pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
     },
     Condition {
         name: "overflow",
-        when: "if a timestamp is 2⁶³ before the clock",
+        when: "if a timestamp is 2⁶³ ms before the clock",
         faults: TimestampCondition::Overflow,
     },
     Condition {

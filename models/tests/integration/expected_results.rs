@@ -19,7 +19,7 @@ const SMALL: [(&str, usize); 6] = [
     ("replication --log-size 2 --replicas 2 --crashes 1", 20),
     ("replication --replicas 2 --log-size 3 --records 3", 20),
     ("replication --log-size 2 --max-leader-epoch 1", 20),
-    ("timestamps --all", 5 * 4 * 7),
+    ("timestamps --all", 7 * 4 * 8),
 ];
 
 /// Checks with millions of states.

@@ -1,14 +1,15 @@
-//! The difference between each record's timestamp and its true creation time.
+//! The timestamp of each record, as sent and as stored, minus the true time at which it reached the leader.
 
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::TimestampType;
 use itertools::Itertools;
 
-use super::model::{BLUE, Data, Figure, INK, Marker, Row, Series, VERMILION, extent};
+use super::model::{BLUE, Data, Figure, GREY, INK, Marker, Row, Series, VERMILION, extent};
 use super::replay;
 use super::scale::Scale;
 use crate::human::{count, counted, ms};
 use crate::run_log::Details;
+use crate::wording;
 
 /// Larger differences get a logarithmic axis, on which both a second and a year are visible.
 const LINEAR_MS_MAX: f64 = 600_000.0;
@@ -20,7 +21,11 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         .iter()
         .flat_map(|run| &run.log.series.timestamps);
     let all = series.clone().flat_map(|it| it.1.points.iter());
-    let (low, high) = extent(all.filter_map(|it| Some(it.error_ms? as f64)));
+    let (low, high) = extent(
+        all.flat_map(|it| [it.sent_ms, it.stored_ms])
+            .flatten()
+            .map(|it| it as f64),
+    );
     let (scale, height) = if high.max(-low) > LINEAR_MS_MAX {
         (Scale::LogTime(1e3), 130.0)
     } else {
@@ -37,7 +42,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         .topics
         .iter()
         .filter(|it| it.timestamps.is_some());
-    let texts = ("timestamps", "stored and true record times");
+    let texts = ("timestamps", "sent and stored timestamps");
     let figure = replay::figure(
         details,
         texts,
@@ -53,18 +58,16 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
                 .find(|it| it.name == *topic)?
                 .timestamps
                 .as_ref()?;
-            let points = |marker, is_rejected| {
-                let points = records
-                    .points
-                    .iter()
-                    .filter(|it| it.is_rejected == is_rejected);
-                Data::Points(
-                    marker,
-                    points
-                        .filter_map(|it| Some((ms(it.created_ns), it.error_ms? as f64)))
-                        .collect(),
-                )
-            };
+            let (mut stored, mut rejected, mut overwritten) = (Vec::new(), Vec::new(), Vec::new());
+            for record in records.points.iter() {
+                let point = |value: Option<i64>| Some((ms(record.at_ns), value? as f64));
+                stored.extend(point(record.stored_ms));
+                if record.is_rejected {
+                    rejected.extend(point(record.sent_ms));
+                } else if policy.timestamp_type == TimestampType::LogAppendTime {
+                    overwritten.extend(point(record.sent_ms));
+                }
+            }
             let limits = [
                 (policy.limits.before_max, -1.0),
                 (policy.limits.after_max, 1.0),
@@ -76,13 +79,23 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             let series = limits
                 .map(|it| Series::new("limits around the leader's clock", INK, Data::Limit(it)))
                 .chain([
-                    Series::new("stored", BLUE, points(Marker::Dot, false)),
-                    Series::new("rejected, as sent", VERMILION, points(Marker::Cross, true)),
+                    Series::new(
+                        "overwritten, as sent",
+                        GREY,
+                        Data::Points(Marker::Down, overwritten),
+                    ),
+                    Series::new("stored", BLUE, Data::Points(Marker::Dot, stored)),
+                    Series::new(
+                        "rejected, as sent",
+                        VERMILION,
+                        Data::Points(Marker::Cross, rejected),
+                    ),
                 ]);
-            let row = Row::new("stored (or sent) minus true time", scale.clone(), series);
+            let row = Row::new("timestamp minus true time", scale.clone(), series);
             let stored = counted(records.points.total() - records.rejected, "record");
             let summary = format!(
-                "{policy}: {stored} stored, {} rejected",
+                "{}: {stored} stored, {} rejected",
+                wording::timestamp_policy(policy),
                 count(records.rejected)
             );
             Some(replay::panel(
@@ -94,7 +107,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         },
     )?;
     Some(Figure {
-        x_title: "true time".into(),
+        x_title: "true time of arrival at the leader".into(),
         ..figure
     })
 }

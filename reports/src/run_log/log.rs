@@ -287,7 +287,7 @@ impl Observer for RunLog {
             _ if self.samples.is_empty() => {}
             Event::Sample(sample) => self.add_sample(at, sample),
             Event::Lag(sample) => self.series.add_lag(at.as_nanos(), sample),
-            Event::Timestamps(check) => self.series.add_timestamps(check),
+            Event::Timestamps(check) => self.series.add_timestamps(at, check),
             Event::Utilisation(sample) if at > SimTime::ZERO => {
                 self.series.add_utilisation(at.as_nanos(), sample)
             }

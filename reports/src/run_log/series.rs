@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     BatchOutcome, FULL, LagSample, PartitionIndex, Resource, TimestampCheck, Utilisation,
 };
 use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
+use isrlab_sim::protocol::node::clock_ms;
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
 use itertools::Itertools;
 
@@ -55,17 +56,17 @@ pub(crate) struct LagPoint {
 
 /// The records of one partition.
 pub(crate) struct TimestampSeries {
-    /// Downsampling keeps the largest error in each direction, and a rejected record.
-    pub points: Downsampler<TimestampPoint, 3>,
+    /// Downsampling keeps the extremes of sent and stored timestamps, and a rejected record.
+    pub points: Downsampler<TimestampPoint, 5>,
     /// The number of rejected records before downsampling.
     pub rejected: u64,
 }
 
-/// One record.
+/// One record at its leader. Its timestamps are relative to the true time then, and `None` if it has none.
 pub(crate) struct TimestampPoint {
-    pub created_ns: u64,
-    /// The timestamp as stored, or as sent if it was rejected, minus the true time. `None` without a timestamp.
-    pub error_ms: Option<i64>,
+    pub at_ns: u64,
+    pub sent_ms: Option<i64>,
+    pub stored_ms: Option<i64>,
     pub is_rejected: bool,
 }
 
@@ -137,28 +138,36 @@ impl Series {
         }
     }
 
-    pub(super) fn add_timestamps(&mut self, check: &TimestampCheck<'_>) {
+    pub(super) fn add_timestamps(&mut self, at: SimTime, check: &TimestampCheck<'_>) {
         let empty = TimestampSeries {
             points: Downsampler::new(self.points_max),
             rejected: 0,
         };
         let series = self.timestamps.entry(check.partition).or_insert(empty);
-        for (record, &created) in check.batch.records.iter().zip(check.created) {
+        for record in check.batch.records {
             let error = |timestamp: TimeMs| {
                 (timestamp != NO_TIMESTAMP)
-                    .then(|| timestamp.saturating_sub(created))
+                    .then(|| timestamp.saturating_sub(clock_ms(at)))
                     .map(TimeMs::as_millis)
             };
-            let (error_ms, is_rejected) = match check.outcome {
+            let sent_ms = error(record.timestamp);
+            let (stored_ms, is_rejected) = match check.outcome {
                 BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), false),
-                BatchOutcome::Rejected(_) => (error(record.timestamp), true),
+                BatchOutcome::Rejected(_) => (None, true),
             };
             series.rejected += u64::from(is_rejected);
-            let score = error_ms.or(error(record.timestamp)).map(|ms| ms as f64);
-            let scores = [score, score.map(|ms| -ms), is_rejected.then_some(1.0)];
+            let [sent, stored] = [sent_ms, stored_ms].map(|it| it.map(|ms| ms as f64));
+            let scores = [
+                sent,
+                sent.map(|ms| -ms),
+                stored,
+                stored.map(|ms| -ms),
+                is_rejected.then_some(1.0),
+            ];
             series.points.push(scores, || TimestampPoint {
-                created_ns: (created - CLOCK_AT_START_MS).to_duration().as_nanos(),
-                error_ms,
+                at_ns: at.as_nanos(),
+                sent_ms,
+                stored_ms,
                 is_rejected,
             });
         }

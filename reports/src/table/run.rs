@@ -185,6 +185,8 @@ struct TimestampRow<'a> {
     sent_ms: Option<i64>,
     /// The timestamp that a consumer reads.
     stored_ms: Option<i64>,
+    /// The timestamp of the stored batch itself, or -1. It is in the wrapper of compressed records, and from Kafka 0.11 on in every batch's header.
+    wrapper_ms: Option<i64>,
     /// A batch is `appended` or `rejected` as a whole.
     outcome: &'a str,
     /// Kafka's name for the error in the response.
@@ -387,6 +389,7 @@ fn write_timestamps(
             broker_clock_ms: check.broker_clock.as_millis(),
             sent_ms: if_set(record.timestamp),
             stored_ms: stored.and_then(|it| if_set(it.timestamp(record))),
+            wrapper_ms: stored.and_then(|it| Some(it.header?.max_timestamp.as_millis())),
             outcome,
             error: error.map(|it| it.produce_error().name()),
             fault: invalid.map(|it| match it.fault {

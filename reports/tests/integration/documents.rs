@@ -37,8 +37,8 @@ fn a_scenario_about_lags_begins_with_lags() {
 
 #[test]
 fn a_scenario_about_timestamps_begins_with_its_records() {
-    let (text, units) = (text("timestamps"), text("timestamps-units"));
-    assert_has(text.lines().nth(2).unwrap(), &["rejected", "260"]);
-    assert_has(&text, &["240", "two-limits fast-c 0 60 0 0 29.994 s ahead"]);
-    assert_has(&units, &["50.7 million years ahead (nanoseconds?)"]);
+    let (text, units) = (text("kafka-3026"), text("timestamps-units"));
+    assert_has(text.lines().nth(2).unwrap(), &["CreateTime with no limit"]);
+    assert_has(&text, &["limited fast-2 30 s ahead 0 60 0"]);
+    assert_has(&units, &["50.7 million years ahead", "(nanoseconds?)"]);
 }

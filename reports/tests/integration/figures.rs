@@ -27,7 +27,7 @@ fn lags_and_timestamps_are_drawn() {
     ] {
         assert!(lags.contains(text), "{text}");
     }
-    let stamps = run(&library("timestamps")).read("timestamps.svg");
+    let stamps = run(&library("kafka-3026")).read("timestamps.svg");
     assert_well_formed(&stamps);
     assert!(stamps.contains(">rejected, as sent<"));
 }
@@ -179,19 +179,20 @@ fn the_lags_equal_their_table() {
 
 #[test]
 fn the_timestamps_equal_their_table() {
-    let report = run(&library("timestamps"));
-    let (row, table) = (
-        &panels(&report, "timestamps")[2].rows[0],
-        report.rows("timestamps.csv"),
-    );
-    for (name, outcome, column) in [
-        ("stored", "appended", "stored_ms"),
-        ("rejected, as sent", "rejected", "sent_ms"),
+    let report = run(&library("kafka-3026"));
+    let (panels, table) = (panels(&report, "timestamps"), report.rows("timestamps.csv"));
+    for (panel, topic, name, outcome, column) in [
+        (1, "limited", "stored", "appended", "stored_ms"),
+        (1, "limited", "rejected, as sent", "rejected", "sent_ms"),
+        (2, "stamped", "stored", "appended", "stored_ms"),
+        (2, "stamped", "overwritten, as sent", "appended", "sent_ms"),
     ] {
-        let records = select(&table, &[("topic", "two-limits"), ("outcome", outcome)]);
+        let row = &panels[panel].rows[0];
+        let records = select(&table, &[("topic", topic), ("outcome", outcome)]);
+        assert!(!records.is_empty());
         let expected = records.iter().map(|it| {
-            let [made, stamp] = ["created_ms", column].map(|column| number(it, column).unwrap());
-            (made - 1.6e12, stamp - made)
+            let [at, stamp] = ["time_ms", column].map(|column| number(it, column).unwrap());
+            (at, stamp - 1.6e12 - at.floor())
         });
         itertools::assert_equal(points(row, name), expected);
     }

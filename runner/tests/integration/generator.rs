@@ -118,7 +118,7 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 17] = {
+const WITH_PREMISE: [Property; 18] = {
     use Property::*;
     [
         LeavesInTime,
@@ -133,6 +133,7 @@ const WITH_PREMISE: [Property; 17] = {
         ValidIsAccepted,
         RejectedLeavesLog,
         WholeBatch,
+        RecordTime,
         BatchTime,
         LagExact,
         StartOffsetNeverBack,

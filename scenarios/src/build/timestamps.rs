@@ -127,7 +127,7 @@ fn check_keys(
         format!("the timestamp rules \"{rules}\"")
     });
     let owners = versions_with(|version| has(version.timestamp_rules, key))
-        .unwrap_or_else(|| format!("timestamp.rules = \"{}\"", TimestampRules::Kafka3026));
+        .unwrap_or_else(|| format!("timestamp.rules = \"{}\"", TimestampRules::Proposed3026));
     let valid = TimestampKey::ALL
         .into_iter()
         .filter(|&key| has(rules, key))

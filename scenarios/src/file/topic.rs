@@ -126,8 +126,8 @@ pub struct Topic {
     pub message_timestamp_type: Option<TimestampType>,
     /// Selects other [timestamp rules](../findings/timestamps.md). Only in isrlab.
     ///
-    /// They come with their keys and defaults: from the text of KAFKA-3026, the Kafka version that
-    /// introduced them, or Kafka's trunk of 2024. Default: those of the compared profile.
+    /// They come with their keys and defaults: from the text of KAFKA-3026, or the Kafka version that
+    /// introduced them. Default: those of the compared profile.
     #[serde(rename = "timestamp.rules")]
     pub timestamp_rules: Option<TimestampRules>,
     /// How far a CreateTime may be from the leader's clock, in both directions (Kafka 0.10 to 3.9).
@@ -136,7 +136,7 @@ pub struct Topic {
     /// Default: from `[settings]`.
     #[serde(rename = "message.timestamp.difference.max.ms")]
     pub message_timestamp_difference_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// `message.timestamp.difference.max.ms` under the rules `kafka-3026`. Default: no limit.
+    /// `message.timestamp.difference.max.ms` under the rules `proposed-3026`. Default: no limit.
     #[serde(rename = "max.message.time.difference.ms")]
     pub max_message_time_difference_ms: Option<Millis<0, { i64::MAX }>>,
     /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: from

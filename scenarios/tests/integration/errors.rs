@@ -207,15 +207,15 @@ fn every_wrong_value_is_named() {
         ),
         (
             "replicas = [1, 2, 3]",
-            "replicas = [1, 2, 3]\n'timestamp.rules' = '0.10'\n'message.timestamp.after.max.ms' = 5",
+            "replicas = [1, 2, 3]\n'timestamp.rules' = 'kafka-0.10'\n'message.timestamp.after.max.ms' = 5",
             "topic.orders.message.timestamp.after.max.ms",
-            "does not exist under the timestamp rules \"0.10\"",
+            "does not exist under the timestamp rules \"kafka-0.10\"",
         ),
         (
             "replicas = [1, 2, 3]",
             "replicas = [1, 2, 3]\n'max.message.time.difference.ms' = 5",
             "topic.orders.max.message.time.difference.ms",
-            "does not exist under kafka-4.4; it exists under timestamp.rules = \"kafka-3026\"",
+            "does not exist under kafka-4.4; it exists under timestamp.rules = \"proposed-3026\"",
         ),
         (
             "topic = \"orders\"",

@@ -318,9 +318,15 @@ properties! {
         premise: "a batch's timestamps are accepted",
         applies: |it| it.has_timestamps,
     }
+    Guarantee RecordTime {
+        name: "record-time",
+        sentence: "a record has its producer's CreateTime, or its leader's LogAppendTime",
+        premise: "a batch's timestamps are accepted",
+        applies: |it| it.has_timestamps,
+    }
     Guarantee BatchTime {
         name: "batch-time",
-        sentence: "a batch has its largest time (KAFKA-3026's CreateTime wrapper: −1)",
+        sentence: "a batch has its largest time (proposed-3026's CreateTime wrapper: −1)",
         premise: "a batch's timestamps are accepted",
         applies: |it| it.has_timestamps,
     }

@@ -202,6 +202,12 @@ pub struct TimestampStats {
     pub records_overwritten: u64,
     /// Records in rejected batches, including the valid ones.
     pub records_rejected: u64,
+    /// Those of them whose own timestamp was valid.
+    pub records_rejected_valid: u64,
+    /// Batches that were stored compressed. Each has a wrapper or header with a timestamp of its own.
+    pub wrappers: u64,
+    /// Those of them whose timestamp is −1.
+    pub wrappers_without_time: u64,
     /// Records that retention deleted sooner than with correct clocks and units; 0 for a producer.
     pub deleted_early: u64,
     /// Records that it kept for longer.
@@ -259,7 +265,7 @@ impl TimestampStats {
     }
 
     /// Sums the counts, and keeps the larger of each maximum.
-    fn add(&mut self, other: &TimestampStats) {
+    pub fn add(&mut self, other: &TimestampStats) {
         self.records_accepted += other.records_accepted;
         self.deleted_early += other.deleted_early;
         self.kept_late += other.kept_late;
@@ -271,6 +277,9 @@ impl TimestampStats {
         self.batches_accepted += other.batches_accepted;
         self.batches_rejected += other.batches_rejected;
         self.records_rejected += other.records_rejected;
+        self.records_rejected_valid += other.records_rejected_valid;
+        self.wrappers += other.wrappers;
+        self.wrappers_without_time += other.wrappers_without_time;
         self.records_back += other.records_back;
         self.back_max_ms = self.back_max_ms.max(other.back_max_ms);
         self.append_time_back_in_epoch += other.append_time_back_in_epoch;

@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use crate::engine::SimTime;
 use crate::event::PartitionIndex;
+use crate::protocol::node::clock_ms;
+use crate::protocol::timestamp::NO_TIMESTAMP;
 use crate::protocol::{Offset, TimeMs};
 use crate::spec::{ClusterSpec, Retention};
 
@@ -86,7 +89,10 @@ impl MirrorTimestamps {
     }
 
     /// The mirror sends the records at `offsets`, with numbers from `first` on.
-    pub(crate) fn forward(&mut self, first: u64, offsets: Range<Offset>) {
+    ///
+    /// A record without a timestamp gets the time `now`: `ConnectUtils.checkAndConvertTimestamp`
+    /// turns −1 into null, and `KafkaProducer.doSend` then reads its clock.
+    pub(crate) fn forward(&mut self, first: u64, offsets: Range<Offset>, now: SimTime) {
         let timestamps = offsets.map_while(|offset| {
             if offset >= self.initial {
                 return self.stored.get(offset as u64);
@@ -97,10 +103,17 @@ impl MirrorTimestamps {
                 created: value,
             })
         });
-        self.sent.write(first, timestamps);
+        let dated = timestamps.map(|it| match it.value {
+            NO_TIMESTAMP => Timestamp {
+                value: clock_ms(now),
+                ..it
+            },
+            _ => it,
+        });
+        self.sent.write(first, dated);
     }
 
-    /// Returns the timestamp of a sent record; `None` if its source had none.
+    /// Returns the timestamp of a sent record; `None` if its source's timestamps are not simulated.
     pub(super) fn of(&self, record: u64) -> Option<Timestamp> {
         self.sent.get(record)
     }

@@ -252,17 +252,19 @@ impl Timestamps {
                     .zip(correct)
                     .map(|(stored, correct)| LargestTimestamp { stored, correct }))
             }
-            Err(error) => {
+            Err(ref error) => {
                 let records_rejected = request.records.into();
+                let valid = self.sent.iter().filter(|it| append.is_valid(it.timestamp));
                 let stats = TimestampStats {
                     batches_rejected: 1,
                     records_rejected,
+                    records_rejected_valid: valid.count() as u64,
                     ..TimestampStats::of_sent(&self.sent, clock)
                 };
                 monitor
                     .stats
                     .add_timestamps(topic, Some(request.producer), &stats);
-                self.report(request, &policy, clock, BatchOutcome::Rejected(&error), out);
+                self.report(request, &policy, clock, BatchOutcome::Rejected(error), out);
                 Err(error.produce_error())
             }
         }
@@ -313,10 +315,17 @@ impl Timestamps {
         let mut running_max = before.map_or(TimeMs::MIN, |mark| mark.running_max);
         let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
         let records = u64::from(request.records);
+        let wrapper = stored
+            .header
+            .filter(|_| stored.compression != Compression::None);
         let mut stats = TimestampStats {
             batches_accepted: 1,
             records_accepted: records,
             records_overwritten: if is_log_append_time { records } else { 0 },
+            wrappers: wrapper.is_some().into(),
+            wrappers_without_time: wrapper
+                .is_some_and(|it| it.max_timestamp == NO_TIMESTAMP)
+                .into(),
             ..TimestampStats::of_sent(&self.sent, *clock)
         };
         for Timestamp { value, created } in timestamps {

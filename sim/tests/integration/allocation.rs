@@ -203,7 +203,7 @@ fn consumers() {
 #[test]
 fn timestamps() {
     let mut spec = busy("kafka-3.9", Acks::All);
-    spec.topics[0].timestamps = Some(TimestampPolicy::new(TimestampRules::V2024));
+    spec.topics[0].timestamps = Some(TimestampPolicy::new(TimestampRules::V3_6));
     spec.producers[0].records_per_arrival = 4;
     let counts = assert_steady("timestamps", &spec, 60);
     assert!(counts.timestamped > 100_000);

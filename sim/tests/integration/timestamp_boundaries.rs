@@ -54,19 +54,19 @@ fn policy(
 
 #[test]
 fn at_the_limit_is_accepted_and_one_beyond_is_not() {
-    use TimestampRules::{Kafka3026, V0_10, V2024};
+    use TimestampRules::{Proposed3026, V0_10, V4_0};
     // Timestamp, and whether each rule set accepts it as CreateTime with a limit of 1000 ms.
     let table = [
-        (-1, [(Kafka3026, false), (V0_10, false), (V2024, true)]),
-        (NOW - D, [(Kafka3026, true), (V0_10, true), (V2024, true)]),
+        (-1, [(Proposed3026, false), (V0_10, false), (V4_0, true)]),
+        (NOW - D, [(Proposed3026, true), (V0_10, true), (V4_0, true)]),
         (
             NOW - D - 1,
-            [(Kafka3026, false), (V0_10, false), (V2024, false)],
+            [(Proposed3026, false), (V0_10, false), (V4_0, false)],
         ),
-        (NOW + D, [(Kafka3026, true), (V0_10, true), (V2024, true)]),
+        (NOW + D, [(Proposed3026, true), (V0_10, true), (V4_0, true)]),
         (
             NOW + D + 1,
-            [(Kafka3026, false), (V0_10, false), (V2024, false)],
+            [(Proposed3026, false), (V0_10, false), (V4_0, false)],
         ),
     ];
     for compression in [Compression::None, Compression::Gzip] {
@@ -98,7 +98,7 @@ fn at_the_limit_is_accepted_and_one_beyond_is_not() {
 #[test]
 fn before_and_after_limits_are_independent() {
     let limited = policy(
-        TimestampRules::V2024,
+        TimestampRules::V4_0,
         TimestampType::CreateTime,
         60_000,
         10_000,
@@ -143,11 +143,11 @@ fn one_bad_record_rejects_the_batch_and_is_reported() {
     }
     let two_bad = [NOW - D - 1, NOW, NOW + D + 1];
     for (rules, expected) in [
-        (TimestampRules::Kafka3026, vec![0]),
+        (TimestampRules::Proposed3026, vec![0]),
         (TimestampRules::V0_10, vec![0]),
         (TimestampRules::V2_4, vec![0]),
         (TimestampRules::V2_5, vec![0, 2]),
-        (TimestampRules::V2024, vec![0, 2]),
+        (TimestampRules::V4_0, vec![0, 2]),
     ] {
         let limited = policy(rules, TimestampType::CreateTime, D, D);
         assert_eq!(
@@ -159,7 +159,7 @@ fn one_bad_record_rejects_the_batch_and_is_reported() {
 
 #[test]
 fn each_release_changes_what_its_source_changed() {
-    use TimestampRules::{V0_10, V0_11, V2_5, V3_6, V3_8};
+    use TimestampRules::{V0_10, V0_11, V2_5, V3_6};
     let check = |rules, batch: &SentBatch<'_>| {
         validate(
             &policy(rules, TimestampType::CreateTime, D, D),
@@ -177,8 +177,6 @@ fn each_release_changes_what_its_source_changed() {
         SentRecord::at(1, TimeMs(NOW - 1)),
     ];
     let mut batch = SentBatch::new(Compression::None, &falling);
-    let offsets = [V3_6, V3_8].map(|rules| check(rules, &batch).unwrap().offset_of_max_timestamp);
-    assert_eq!(offsets, [0, 1]);
     batch.header.timestamp_type = TimestampType::LogAppendTime;
     assert!(check(V2_5, &batch).is_err() && check(V3_6, &batch).is_ok());
 }
@@ -201,12 +199,12 @@ fn the_error_has_name_code_and_range() {
     };
     let expected = [
         (
-            TimestampRules::Kafka3026,
+            TimestampRules::Proposed3026,
             "TimestampExceededThresholdException",
             None,
         ),
         (TimestampRules::V0_10, "InvalidTimestampException", Some(32)),
-        (TimestampRules::V2024, "RecordValidationException", Some(32)),
+        (TimestampRules::V4_0, "RecordValidationException", Some(32)),
     ];
     for (rules, exception, code) in expected {
         let error = error(rules);
@@ -234,7 +232,7 @@ fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
             Ok(vec![timestamp])
         );
         let limited = policy(
-            TimestampRules::V2024,
+            TimestampRules::V4_0,
             TimestampType::CreateTime,
             i64::MAX,
             3_600_000,
@@ -246,7 +244,7 @@ fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
     }
     // Seconds read as milliseconds are in January 1970. Only a limit for the past rejects them.
     let default = policy(
-        TimestampRules::V2024,
+        TimestampRules::V4_0,
         TimestampType::CreateTime,
         i64::MAX,
         3_600_000,
@@ -256,7 +254,7 @@ fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
         Ok(vec![NOW / 1000])
     );
     let limited = policy(
-        TimestampRules::V2024,
+        TimestampRules::V4_0,
         TimestampType::CreateTime,
         60_000,
         3_600_000,
@@ -279,24 +277,24 @@ fn the_stored_header_depends_on_the_rules() {
         validate(&policy(rules, kind, D, D), &batch, 100, TimeMs(NOW)).unwrap()
     };
     use Compression::{Gzip, None};
-    use TimestampRules::{Kafka3026, V0_10, V2024};
+    use TimestampRules::{Proposed3026, V0_10, V4_0};
     use TimestampType::{CreateTime, LogAppendTime};
-    // Header or wrapper time, largest time, its offset.
+    // Header or wrapper time, and largest time.
     let table = [
-        (Kafka3026, CreateTime, Gzip, Some(-1), NOW + 9, 101),
-        (Kafka3026, LogAppendTime, Gzip, Some(NOW), NOW, 100),
-        (Kafka3026, CreateTime, None, Option::None, NOW + 9, 101),
-        (Kafka3026, LogAppendTime, None, Option::None, NOW, 100),
-        (V0_10, CreateTime, Gzip, Some(NOW + 9), NOW + 9, 102),
-        (V0_10, LogAppendTime, Gzip, Some(NOW), NOW, 102),
-        (V0_10, CreateTime, None, Option::None, NOW + 9, 101),
-        (V0_10, LogAppendTime, None, Option::None, NOW, 100),
-        (V2024, CreateTime, Gzip, Some(NOW + 9), NOW + 9, 102),
-        (V2024, LogAppendTime, Gzip, Some(NOW), NOW, 102),
-        (V2024, CreateTime, None, Some(NOW + 9), NOW + 9, 102),
-        (V2024, LogAppendTime, None, Some(NOW), NOW, 102),
+        (Proposed3026, CreateTime, Gzip, Some(-1), NOW + 9),
+        (Proposed3026, LogAppendTime, Gzip, Some(NOW), NOW),
+        (Proposed3026, CreateTime, None, Option::None, NOW + 9),
+        (Proposed3026, LogAppendTime, None, Option::None, NOW),
+        (V0_10, CreateTime, Gzip, Some(NOW + 9), NOW + 9),
+        (V0_10, LogAppendTime, Gzip, Some(NOW), NOW),
+        (V0_10, CreateTime, None, Option::None, NOW + 9),
+        (V0_10, LogAppendTime, None, Option::None, NOW),
+        (V4_0, CreateTime, Gzip, Some(NOW + 9), NOW + 9),
+        (V4_0, LogAppendTime, Gzip, Some(NOW), NOW),
+        (V4_0, CreateTime, None, Some(NOW + 9), NOW + 9),
+        (V4_0, LogAppendTime, None, Some(NOW), NOW),
     ];
-    for (rules, kind, compression, header, max, offset) in table {
+    for (rules, kind, compression, header, max) in table {
         let stored = stored(rules, kind, compression);
         let context = format!("{} {} {compression:?}", rules.name(), kind.name());
         assert_eq!(
@@ -304,11 +302,7 @@ fn the_stored_header_depends_on_the_rules() {
             header.map(TimeMs),
             "{context}"
         );
-        assert_eq!(
-            (stored.max_timestamp, stored.offset_of_max_timestamp),
-            (TimeMs(max), offset),
-            "{context}"
-        );
+        assert_eq!(stored.max_timestamp, TimeMs(max), "{context}");
         // The records of a compressed batch, or of a batch with a header, are never rewritten.
         let inner = if kind == LogAppendTime && stored.header.is_none() {
             NOW
@@ -353,7 +347,7 @@ fn extreme_times_do_not_overflow() {
 #[test]
 fn a_recompressed_batch_may_have_time_0_or_none_but_no_negative_time() {
     let unlimited = policy(
-        TimestampRules::V2024,
+        TimestampRules::V4_0,
         TimestampType::CreateTime,
         i64::MAX,
         i64::MAX,

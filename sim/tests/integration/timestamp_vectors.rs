@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     Compression, RecordFault, SentBatch, SentHeader, SentRecord, StoredBatch, TimestampError,
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType, validate,
 };
+use isrlab_sim::protocol::{Profile, TimeMs};
 use serde::Deserialize;
 
 use crate::common::vectors;
@@ -60,7 +60,6 @@ struct Expect {
     message: Option<String>,
     record_errors: Option<Vec<RecordError>>,
     max_timestamp: Option<TimeMs>,
-    shallow_offset_of_max_timestamp: Option<i64>,
     message_size_maybe_changed: Option<bool>,
     records: Option<Vec<ReadRecord>>,
     shallow: Option<Vec<Shallow>>,
@@ -112,11 +111,8 @@ fn marked(bit: bool) -> TimestampType {
 }
 
 fn policy(case: &Case) -> TimestampPolicy {
-    let rules = if case.version == "0.10" {
-        TimestampRules::V0_10
-    } else {
-        TimestampRules::V2024
-    };
+    let profile: Profile = case.version.parse().unwrap();
+    let rules = profile.timestamp_rules.unwrap();
     let limits = case.difference_max_ms.map(|max| TimestampLimits {
         before_max: max,
         after_max: max,
@@ -238,12 +234,9 @@ fn check_accepted(context: &str, stored: &StoredBatch, records: &[SentRecord], e
         "{context}: offset counter"
     );
     assert_eq!(
-        (
-            Some(stored.max_timestamp),
-            Some(stored.offset_of_max_timestamp)
-        ),
-        (expect.max_timestamp, expect.shallow_offset_of_max_timestamp),
-        "{context}: largest timestamp and its offset"
+        Some(stored.max_timestamp),
+        expect.max_timestamp,
+        "{context}: largest timestamp"
     );
     assert_eq!(
         Some(stored.rebuilt),
@@ -362,22 +355,21 @@ fn run(context: &str, case: &Case) {
     let records = sent_records(case);
     let batch = sent_batch(case, &records);
     let result = validate(&policy, &batch, case.offset_counter, case.now);
-    // The releases before and after the recorded trunk validate as it does.
-    if policy.rules == TimestampRules::V2024 {
-        for rules in [TimestampRules::V3_8, TimestampRules::V4_0] {
-            let released = validate(
-                &TimestampPolicy { rules, ..policy },
-                &batch,
-                case.offset_counter,
-                case.now,
-            );
-            let records = |error: TimestampError| error.records;
-            assert_eq!(
-                released.map_err(records),
-                result.clone().map_err(records),
-                "{context}"
-            );
-        }
+    // Kafka 4.0 changed only the settings.
+    if policy.rules == TimestampRules::V4_0 {
+        let rules = TimestampRules::V3_6;
+        let earlier = validate(
+            &TimestampPolicy { rules, ..policy },
+            &batch,
+            case.offset_counter,
+            case.now,
+        );
+        let records = |error: TimestampError| error.records;
+        assert_eq!(
+            earlier.map_err(records),
+            result.clone().map_err(records),
+            "{context}"
+        );
     }
     match result {
         Ok(stored) => {
@@ -418,7 +410,7 @@ fn timestamp_vectors_of_the_project() {
     // The counts are those of the recordings: a file that went missing is noticed.
     assert_eq!(
         run_folder(&vectors::project_folder("timestamps")),
-        (4, 557, 136)
+        (4, 2557, 587)
     );
 }
 

@@ -50,14 +50,14 @@ fn limited(before_max: i64, after_max: i64) -> TimestampPolicy {
             before_max: TimeMs(before_max),
             after_max: TimeMs(after_max),
         },
-        ..TimestampPolicy::new(TimestampRules::V2024)
+        ..TimestampPolicy::new(TimestampRules::V3_6)
     }
 }
 
 fn appending() -> TimestampPolicy {
     TimestampPolicy {
         timestamp_type: TimestampType::LogAppendTime,
-        ..TimestampPolicy::new(TimestampRules::V2024)
+        ..TimestampPolicy::new(TimestampRules::V3_6)
     }
 }
 

@@ -12,7 +12,7 @@ use isrlab_sim::protocol::timestamp::{
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::profile::{TimestampCondition, TimestampProfile};
+use super::profile::TimestampCondition;
 use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
 use crate::error::CheckError;
 use crate::parameter::in_range;
@@ -65,7 +65,7 @@ const STEPS_BACK_MAX: u8 = 1;
 /// The model of one profile within one bound.
 #[derive(Clone)]
 pub(crate) struct Timestamps {
-    pub(super) profile: TimestampProfile,
+    pub(super) rules: TimestampRules,
     pub(super) condition: TimestampCondition,
     pub(super) constants: TimestampConstants,
 }
@@ -73,7 +73,7 @@ pub(crate) struct Timestamps {
 impl Timestamps {
     /// Fails if a constant is out of range.
     pub(crate) fn new(
-        profile: TimestampProfile,
+        rules: TimestampRules,
         condition: TimestampCondition,
         constants: TimestampConstants,
     ) -> Result<Self, CheckError> {
@@ -81,7 +81,7 @@ impl Timestamps {
         in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
         in_range("max-leader-epoch", constants.max_epoch, 0..=3)?;
         Ok(Self {
-            profile,
+            rules,
             condition,
             constants,
         })
@@ -90,17 +90,12 @@ impl Timestamps {
     /// The limits are in ticks. They differ where the rules have one for each direction.
     pub(super) fn policy(&self) -> TimestampPolicy {
         TimestampPolicy {
-            timestamp_type: match self.condition {
-                TimestampCondition::CreateTime | TimestampCondition::Overflow => {
-                    TimestampType::CreateTime
-                }
-                _ => TimestampType::LogAppendTime,
-            },
+            timestamp_type: self.condition.timestamp_type(),
             limits: TimestampLimits {
                 before_max: TimeMs(1),
-                after_max: TimeMs((self.profile.rules < TimestampRules::V3_6).into()),
+                after_max: TimeMs((self.rules < TimestampRules::V3_6).into()),
             },
-            ..TimestampPolicy::new(self.profile.rules)
+            ..TimestampPolicy::new(self.rules)
         }
     }
 

@@ -7,6 +7,7 @@ use isrlab_sim::properties::timestamps::{
 use isrlab_sim::properties::{Checked, Property};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::TimeIndex;
+use itertools::Itertools;
 
 use super::Timestamps;
 use crate::property::{PropertyDef, shared};
@@ -60,11 +61,22 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     },
 ];
 
-const BATCHES: [PropertyDef<Timestamps>; 3] = [
+const BATCHES: [PropertyDef<Timestamps>; 4] = [
     of_append!(ValidIsAccepted, |_, _, _| {
         "Every time in the rejected batch is valid.".into()
     }),
     of_append!(WholeBatch, explain_kept),
+    of_append!(RecordTime, |_, before, state| {
+        let batch = state.records()[before.length.into()..].iter();
+        let mut sentences = batch.map(|it| {
+            format!(
+                "The time {} is stored as {}.",
+                time(it.sent),
+                time(it.stored)
+            )
+        });
+        sentences.join(" ")
+    }),
     of_append!(BatchTime, |model, before, state| {
         let batch @ [first, ..] = &state.records()[before.length.into()..] else {
             return explain_kept(model, before, state);

@@ -118,7 +118,7 @@ fn simulated(
         Section::new("metrics", "All metrics", all_metrics(grid)),
         reproduce(results, &same_bytes()),
     ]);
-    let answers = Vec::new();
+    let answers = timestamps::answer(details);
     let verdict = headline::verdict(grid, answers);
     document(results, scope(grid), verdict, sections, folder)
 }

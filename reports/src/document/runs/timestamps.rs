@@ -5,14 +5,16 @@ use std::cmp::Reverse;
 use isrlab_sim::engine::{SimTime, Streams};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
-use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::summary::TimestampStats;
 use itertools::Itertools;
 
+use super::ROWS_MAX;
 use crate::document::{Block, Cell};
+use crate::group::grouped;
 use crate::human;
 use crate::run_log::{Details, RunDetails};
+use crate::wording::timestamp_policy;
 
 /// The units that a producer may use by mistake. Each factor converts milliseconds to that unit.
 const UNITS: [(&str, f64); 3] = [
@@ -21,63 +23,134 @@ const UNITS: [(&str, f64); 3] = [
     ("nanoseconds", 1e6),
 ];
 
+/// Returns a clause for each policy, which says what it did to the records of its topics.
+pub(crate) fn answer(details: &Details) -> Vec<String> {
+    let clauses = details.merged(|run| {
+        let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
+        let topics = topics
+            .filter(|(_, stats)| has_records(stats))
+            .filter_map(|(topic, stats)| {
+                Some((timestamp_policy(&topic.timestamps?), (&topic.name, stats)))
+            });
+        let clauses = grouped(topics).into_iter().map(|(policy, topics)| {
+            let mut total = TimestampStats::default();
+            topics.iter().for_each(|(_, stats)| total.add(stats));
+            let names = human::listed(topics.iter().map(|it| it.0));
+            format!("{policy} {} (in {names})", describe_effect(&total))
+        });
+        clauses.collect()
+    });
+    let clauses = clauses
+        .into_iter()
+        .map(|(clause, profiles)| match profiles.as_str() {
+            "" => clause,
+            _ => format!("{clause} under {profiles}"),
+        });
+    clauses.collect()
+}
+
+fn has_records(stats: &TimestampStats) -> bool {
+    stats.records_accepted + stats.records_rejected > 0
+}
+
+fn describe_effect(stats: &TimestampStats) -> String {
+    let all = human::counted(stats.records_accepted + stats.records_rejected, "record");
+    let error = stats.ahead_max_ms.max(stats.behind_max_ms).as_millis();
+    if stats.records_rejected > 0 {
+        format!("rejected {} of {all}", human::count(stats.records_rejected))
+    } else if stats.records_overwritten > 0 {
+        format!(
+            "overwrote {}",
+            human::counted(stats.records_overwritten, "timestamp")
+        )
+    } else if error > 0 {
+        format!(
+            "accepted timestamps up to {} wrong",
+            human::duration(error as f64)
+        )
+    } else {
+        format!("accepted {all}")
+    }
+}
+
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let titles = [
         "topic",
         "producer",
+        "sent time",
         "accepted",
         "rejected",
-        "overwritten",
         "out of order",
-        "skew",
+        "stored time",
+        "wrapper's time",
     ];
-    let mut blocks = details.table(titles, |run| {
-        let all = run
-            .spec
-            .producers
-            .iter()
-            .zip(0..)
-            .zip(&run.summary.producer_timestamps);
-        let all = all.filter(|(_, stats)| stats.records_accepted + stats.records_rejected > 0);
-        let rows = all
-            .sorted_by_key(|(_, stats)| Reverse(stats.records_rejected))
-            .map(|((producer, id), stats)| {
-                let targets = run.spec.lag.copied_by(id).map(|(_, target)| target.0);
-                let topics = targets.chain([producer.topic]).unique();
-                let topic = topics.map(|it| &run.spec.topics[it].name).join(", ");
-                [
-                    topic.into(),
-                    (&producer.name).into(),
-                    Cell::count(stats.records_accepted),
-                    Cell::count(stats.records_rejected),
-                    Cell::count(stats.records_overwritten),
-                    Cell::count(stats.records_back),
-                    describe_sent(stats).into(),
-                ]
-            });
-        rows.collect()
-    });
+    let mut blocks = details.table(titles, rows);
     if !blocks[0].is_empty() {
-        blocks.extend(details.notes(|run| {
-            let policies = run
-                .spec
-                .topics
-                .iter()
-                .filter_map(|topic| Some((describe_policy(&topic.timestamps?), &topic.name)));
-            let groups = crate::group::grouped(policies).into_iter();
-            groups
-                .map(|(policy, topics)| {
-                    format!("the policy of {} is {policy}", human::listed(topics))
-                })
-                .collect()
-        }));
+        blocks.push(Block::note(
+            "Sent time is the farthest from the leader's clock. Out of order: older than an earlier record.",
+        ));
+        blocks.extend(details.notes(describe_batches));
         blocks.extend(details.notes(describe_clocks));
         blocks.extend(details.notes(describe_retention));
-        blocks.push(Block::note(
-            "Skew is the largest distance of a sent timestamp from the leader's clock.",
-        ));
     }
     blocks
+}
+
+/// Returns a row for each producer. If not all of them fit, those with rejected records come first.
+fn rows(run: &RunDetails) -> Vec<[Cell; 8]> {
+    let all = run
+        .spec
+        .producers
+        .iter()
+        .zip(0..)
+        .zip(&run.summary.producer_timestamps);
+    let mut all = all.filter(|(_, stats)| has_records(stats)).collect_vec();
+    if all.len() > ROWS_MAX {
+        all.sort_by_key(|(_, stats)| Reverse(stats.records_rejected));
+    }
+    let rows = all.into_iter().map(|((producer, id), stats)| {
+        let targets = run.spec.lag.copied_by(id).map(|(_, target)| target.0);
+        let topics = targets.chain([producer.topic]).unique();
+        let topic = topics.map(|it| &run.spec.topics[it].name).join(", ");
+        let [stored, wrapper] = describe_stored(stats);
+        [
+            topic.into(),
+            (&producer.name).into(),
+            describe_sent(stats).into(),
+            Cell::count(stats.records_accepted),
+            Cell::count(stats.records_rejected),
+            Cell::count(stats.records_back),
+            stored.into(),
+            wrapper.into(),
+        ]
+    });
+    rows.collect()
+}
+
+/// Names the timestamps of the stored records, and those of their wrappers. The guarantees
+/// `record-time` and `batch-time` check both. A mirror can write to topics with different policies.
+fn describe_stored(stats: &TimestampStats) -> [&'static str; 2] {
+    let [stored, wrapper] = match stats.records_overwritten {
+        _ if stats.records_accepted == 0 => ["", ""],
+        0 => ["as sent", "largest"],
+        count if count == stats.records_accepted => ["overwritten"; 2],
+        _ => ["varies"; 2],
+    };
+    let wrapper = match stats.wrappers_without_time {
+        _ if stats.wrappers == 0 => "",
+        0 => wrapper,
+        count if count == stats.wrappers => "−1",
+        _ => "varies",
+    };
+    [stored, wrapper]
+}
+
+fn describe_batches(run: &RunDetails) -> Vec<String> {
+    let valid = run.summary.timestamps.records_rejected_valid;
+    Vec::from_iter((valid > 0).then(|| {
+        let valid = human::counted(valid, "valid record");
+        format!("one invalid timestamp rejects its whole batch, which cost {valid}")
+    }))
 }
 
 /// Names the brokers with wrong clocks, because the table shows their skew in the rows of producers.
@@ -124,22 +197,6 @@ fn describe_retention(run: &RunDetails) -> Vec<String> {
         })
     });
     clauses.dedup().collect()
-}
-
-fn describe_policy(policy: &TimestampPolicy) -> String {
-    let limits = [
-        (policy.limits.after_max, "ahead"),
-        (policy.limits.before_max, "behind"),
-    ];
-    let limits = (limits.into_iter())
-        .filter(|(ms, _)| *ms < TimeMs::MAX)
-        .map(|(ms, direction)| format!("{} {direction}", human::duration(ms.as_millis() as f64)))
-        .join(" and ");
-    match policy.timestamp_type {
-        TimestampType::LogAppendTime => "LogAppendTime".to_owned(),
-        TimestampType::CreateTime if limits.is_empty() => "CreateTime, no limit".to_owned(),
-        TimestampType::CreateTime => format!("CreateTime, at most {limits}"),
-    }
 }
 
 /// Describes how far the timestamps of a producer were from the leader's clock.

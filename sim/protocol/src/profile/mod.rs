@@ -211,7 +211,7 @@ impl Profile {
             // The models' fetches end anywhere, not only at the end of a batch.
             fetch_size_rule: FetchSizeRule::FirstRecordAlways,
             // These have every released setting, and like 0.11 no limit by default.
-            timestamp_rules: Some(TimestampRules::V3_8),
+            timestamp_rules: Some(TimestampRules::V3_6),
             ..Profile::version("kafka-0.11.0")
         }
     }

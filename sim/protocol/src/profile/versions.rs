@@ -236,7 +236,6 @@ impl Profile {
                     expires_by_last_record: true,
                     lag_without_records: LagWithoutRecords::UpdatedIfUnknown,
                 });
-                timestamp_rules = Some(TimestampRules::V3_8);
                 defects = profile.defects.without(&[Kafka16452]);
             }
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \

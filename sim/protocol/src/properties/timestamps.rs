@@ -28,11 +28,12 @@ impl Append<'_> {
     /// Checks each property whose premise is true.
     pub fn check(&self) -> Checked {
         let mut checked = Checked::default();
-        if self.is_valid() {
+        if self.sent_times().all(|time| self.is_valid(time)) {
             checked.record(Property::ValidIsAccepted, self.stored.is_some());
         }
         if let Some(stored) = self.stored {
             checked.record(Property::WholeBatch, self.is_whole());
+            checked.record(Property::RecordTime, self.has_right_record_times());
             checked.record(Property::BatchTime, self.has_right_time(stored));
         } else {
             checked.record(Property::RejectedLeavesLog, self.added.is_empty());
@@ -59,11 +60,10 @@ impl Append<'_> {
         self.batch.records.iter().map(|it| it.timestamp)
     }
 
-    /// A time below −1 is never valid: Kafka cannot write it when it rebuilds a batch.
-    fn is_valid(&self) -> bool {
-        self.sent_times().all(|time| {
-            time >= NO_TIMESTAMP && (!self.is_create_time() || self.is_within_limits(time))
-        })
+    /// Whether the policy allows a record with this timestamp. A time below −1 is never valid:
+    /// Kafka cannot write it when it rebuilds a batch.
+    pub fn is_valid(&self, time: TimeMs) -> bool {
+        time >= NO_TIMESTAMP && (!self.is_create_time() || self.is_within_limits(time))
     }
 
     fn is_whole(&self) -> bool {
@@ -72,6 +72,15 @@ impl Append<'_> {
             .iter()
             .map(|it| (it.offset, it.index))
             .eq(expected)
+    }
+
+    fn has_right_record_times(&self) -> bool {
+        self.added
+            .iter()
+            .all(|it| match self.policy.timestamp_type {
+                TimestampType::CreateTime => it.timestamp == self.batch.records[it.index].timestamp,
+                TimestampType::LogAppendTime => it.timestamp == self.clock,
+            })
     }
 
     fn has_right_time(&self, stored: &StoredBatch) -> bool {
@@ -92,7 +101,7 @@ pub fn batch_times(
     let largest = sent.fold(NO_TIMESTAMP, TimeMs::max);
     match (policy.timestamp_type, policy.rules) {
         (TimestampType::LogAppendTime, _) => (now, now),
-        (TimestampType::CreateTime, TimestampRules::Kafka3026) => (largest, NO_TIMESTAMP),
+        (TimestampType::CreateTime, TimestampRules::Proposed3026) => (largest, NO_TIMESTAMP),
         (TimestampType::CreateTime, _) => (largest, largest),
     }
 }
@@ -143,6 +152,11 @@ mod tests {
         assert_eq!(violated(Some(&right), &[log[1], log[0]]), [WholeBatch]);
         assert_eq!(violated(None, &[]), [ValidIsAccepted]);
         assert_eq!(violated(None, &log), [ValidIsAccepted, RejectedLeavesLog]);
+        let overwritten = StoredRecord {
+            timestamp: clock,
+            ..log[1]
+        };
+        assert_eq!(violated(Some(&right), &[log[0], overwritten]), [RecordTime]);
         let mut wrong = [right; 2];
         wrong[0].max_timestamp = TimeMs(7);
         wrong[1].header.as_mut().unwrap().max_timestamp = TimeMs(7);
@@ -161,7 +175,7 @@ mod tests {
             ..TimestampPolicy::new(rules)
         };
         let within = |timestamp| {
-            create_time_within_limits(&policy(TimestampRules::V2024), timestamp, TimeMs(1000))
+            create_time_within_limits(&policy(TimestampRules::V4_0), timestamp, TimeMs(1000))
         };
         assert_eq!(
             [939, 940, 1010, 1011].map(TimeMs).map(within),

@@ -47,7 +47,7 @@ impl TimestampError {
     /// The exception that the broker throws, by Kafka's simple class name.
     pub fn exception(&self) -> &'static str {
         match (self.rules, self.fault()) {
-            (TimestampRules::Kafka3026, _) => "TimestampExceededThresholdException",
+            (TimestampRules::Proposed3026, _) => "TimestampExceededThresholdException",
             (_, RecordFault::Negative) => "IllegalArgumentException",
             (TimestampRules::V0_10 | TimestampRules::V0_11, _) => "InvalidTimestampException",
             _ => "RecordValidationException",
@@ -57,7 +57,7 @@ impl TimestampError {
     /// Returns the error in the produce response.
     pub fn produce_error(&self) -> ProduceError {
         match (self.rules, self.fault()) {
-            (TimestampRules::Kafka3026, _) => ProduceError::TimestampExceededThreshold,
+            (TimestampRules::Proposed3026, _) => ProduceError::TimestampExceededThreshold,
             (_, RecordFault::Negative) => ProduceError::UnknownServerError,
             _ => ProduceError::InvalidTimestamp,
         }
@@ -119,10 +119,10 @@ mod tests {
     #[test]
     fn each_error_has_kafkas_name_and_code() {
         use RecordFault::{MarkedLogAppendTime, Negative, OutOfRange};
-        use TimestampRules::{Kafka3026, V0_10, V2024};
+        use TimestampRules::{Proposed3026, V0_10, V4_0};
         let cases = [
             (
-                Kafka3026,
+                Proposed3026,
                 OutOfRange,
                 "TimestampExceededThresholdException",
                 None,
@@ -134,14 +134,14 @@ mod tests {
                 "InvalidTimestampException",
                 Some(32),
             ),
-            (V2024, OutOfRange, "RecordValidationException", Some(32)),
+            (V4_0, OutOfRange, "RecordValidationException", Some(32)),
             (
-                V2024,
+                V4_0,
                 MarkedLogAppendTime,
                 "RecordValidationException",
                 Some(32),
             ),
-            (V2024, Negative, "IllegalArgumentException", Some(-1)),
+            (V4_0, Negative, "IllegalArgumentException", Some(-1)),
         ];
         for (rules, fault, exception, code) in cases {
             let error = error(rules, fault);
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn the_message_names_records_and_range() {
-        let text = error(TimestampRules::V2024, RecordFault::OutOfRange).to_string();
+        let text = error(TimestampRules::V4_0, RecordFault::OutOfRange).to_string();
         assert_eq!(
             text,
             "RecordValidationException: the timestamp -7 of record 1 is not in [0, 9]; \

@@ -8,28 +8,23 @@ named_enum! {
     pub enum TimestampRules: "timestamp rule set" {
         /// The text of KAFKA-3026. Differences do not overflow, and the type bit is not checked. A
         /// compressed batch with CreateTime gets −1 in its wrapper, which refers to the inner messages.
-        Kafka3026 = "kafka-3026",
+        Proposed3026 = "proposed-3026",
         /// Kafka 0.10 with message format 1. It has one limit for both directions, stops at the first
         /// invalid record, and treats timestamp −1 like any other.
-        V0_10 = "0.10",
+        V0_10 = "kafka-0.10",
         /// Kafka 0.11 to 2.3, with batch format 2. Timestamp −1 is exempt from the limit
         /// (`LogValidator.validateTimestamp` in 0.11.0.3 and 2.3.1).
-        V0_11 = "0.11",
+        V0_11 = "kafka-0.11",
         /// Kafka 2.4. The error names the first invalid record (`LogValidator` in 2.4.1).
-        V2_4 = "2.4",
+        V2_4 = "kafka-2.4",
         /// Kafka 2.5 to 3.5. The error lists every invalid record (`LogValidator` in 2.5.1 and 3.5.2).
-        V2_5 = "2.5",
-        /// Kafka 3.6 and 3.7. Past and future timestamps have separate limits. An unset limit falls
+        V2_5 = "kafka-2.5",
+        /// Kafka 3.6 to 3.9. Past and future timestamps have separate limits. An unset limit falls
         /// back to `message.timestamp.difference.max.ms` (`LogValidator` and `LogConfig` in 3.6.2).
-        V3_6 = "3.6",
-        /// Kafka 3.8 and 3.9. The offset of the largest timestamp is always the last of its batch
-        /// (`LogValidator.assignOffsetsNonCompressed` in 3.8.1).
-        V3_8 = "3.8",
-        /// Kafka's trunk of October 2024, from which the test vectors come. It behaves like 3.8.
-        V2024 = "2024",
+        V3_6 = "kafka-3.6",
         /// Kafka 4.0 and later. The limit for both directions is gone, and a timestamp may be one hour
         /// ahead by default (`ServerLogConfigs` in 4.0.2 and 4.3.1).
-        V4_0 = "4.0",
+        V4_0 = "kafka-4.0",
     }
 }
 
@@ -54,7 +49,7 @@ impl TimestampRules {
     pub fn has(self, key: TimestampKey) -> bool {
         match key {
             TimestampKey::Type => true,
-            TimestampKey::ProposedDifference => self == Self::Kafka3026,
+            TimestampKey::ProposedDifference => self == Self::Proposed3026,
             TimestampKey::Difference => (Self::V0_10..Self::V4_0).contains(&self),
             TimestampKey::Before | TimestampKey::After => self >= Self::V3_6,
         }
@@ -70,7 +65,7 @@ impl TimestampRules {
     #[inline]
     pub(super) fn distances(self, timestamp: TimeMs, now: TimeMs) -> (TimeMs, TimeMs) {
         match self {
-            TimestampRules::Kafka3026 => {
+            TimestampRules::Proposed3026 => {
                 let before = now.saturating_sub(timestamp).max(-TimeMs::MAX);
                 (before, -before)
             }
@@ -209,7 +204,7 @@ impl TimestampPolicy {
             after_max,
         } = self.limits;
         match self.rules {
-            TimestampRules::Kafka3026 => AllowedTimes {
+            TimestampRules::Proposed3026 => AllowedTimes {
                 from: now.saturating_sub(before_max),
                 to: now.saturating_add(after_max),
             },
@@ -229,7 +224,7 @@ impl TimestampPolicy {
     }
 }
 
-/// For example `2024 CreateTime before 60000 ms after 10000 ms`.
+/// For example `kafka-4.0 CreateTime before 60000 ms after 10000 ms`.
 impl std::fmt::Display for TimestampPolicy {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.rules.name(), self.timestamp_type.name())?;
@@ -266,7 +261,7 @@ mod tests {
                 .parse::<TimestampRules>()
                 .unwrap_err()
                 .to_string()
-                .contains("kafka-3026, 0.10, 0.11")
+                .contains("proposed-3026, kafka-0.10, kafka-0.11")
         );
     }
 
@@ -281,12 +276,12 @@ mod tests {
             ..TimestampPolicy::new(rules)
         };
         // now − Long.MIN is beyond 64 bits and wraps to a negative number: "1.6e12 after".
-        assert!(!limited(TimestampRules::Kafka3026).is_within_limits(TimeMs::MIN, TimeMs(now)));
+        assert!(!limited(TimestampRules::Proposed3026).is_within_limits(TimeMs::MIN, TimeMs(now)));
         let wrapping = i64::MIN + now;
         assert!(limited(TimestampRules::V0_10).is_within_limits(TimeMs(wrapping), TimeMs(now)));
-        assert!(limited(TimestampRules::V2024).is_within_limits(TimeMs(wrapping), TimeMs(now)));
+        assert!(limited(TimestampRules::V4_0).is_within_limits(TimeMs(wrapping), TimeMs(now)));
         assert!(
-            !limited(TimestampRules::Kafka3026).is_within_limits(TimeMs(wrapping), TimeMs(now))
+            !limited(TimestampRules::Proposed3026).is_within_limits(TimeMs(wrapping), TimeMs(now))
         );
     }
 
@@ -300,9 +295,9 @@ mod tests {
             ..TimestampPolicy::new(rules)
         };
         let actual = [
-            policy(TimestampRules::V2024, TimeMs(60), TimeMs(10)).to_string(),
-            policy(TimestampRules::V2024, TimeMs::MAX, TimeMs(10)).to_string(),
-            policy(TimestampRules::Kafka3026, TimeMs(5), TimeMs(5)).to_string(),
+            policy(TimestampRules::V4_0, TimeMs(60), TimeMs(10)).to_string(),
+            policy(TimestampRules::V4_0, TimeMs::MAX, TimeMs(10)).to_string(),
+            policy(TimestampRules::Proposed3026, TimeMs(5), TimeMs(5)).to_string(),
             policy(TimestampRules::V0_10, TimeMs::MAX, TimeMs::MAX).to_string(),
             TimestampPolicy {
                 timestamp_type: TimestampType::LogAppendTime,
@@ -311,11 +306,11 @@ mod tests {
             .to_string(),
         ];
         let expected = [
-            "2024 CreateTime before 60 ms after 10 ms",
-            "2024 CreateTime after 10 ms",
-            "kafka-3026 CreateTime difference 5 ms",
-            "0.10 CreateTime",
-            "0.10 LogAppendTime",
+            "kafka-4.0 CreateTime before 60 ms after 10 ms",
+            "kafka-4.0 CreateTime after 10 ms",
+            "proposed-3026 CreateTime difference 5 ms",
+            "kafka-0.10 CreateTime",
+            "kafka-0.10 LogAppendTime",
         ];
         assert_eq!(actual, expected);
     }
@@ -324,14 +319,14 @@ mod tests {
     fn the_allowed_range_saturates_or_wraps() {
         let allowed = |rules| TimestampPolicy::new(rules).allowed(TimeMs(10));
         assert_eq!(
-            allowed(TimestampRules::Kafka3026),
+            allowed(TimestampRules::Proposed3026),
             AllowedTimes {
                 from: TimeMs(10 - i64::MAX),
                 to: TimeMs::MAX
             }
         );
         assert_eq!(
-            allowed(TimestampRules::V2024),
+            allowed(TimestampRules::V3_6),
             AllowedTimes {
                 from: TimeMs(10 - i64::MAX),
                 to: TimeMs(i64::MIN + 9)

@@ -38,9 +38,6 @@ pub struct StoredBatch {
     pub header: Option<StoredHeader>,
     /// Its largest time, which goes into the time index.
     pub max_timestamp: TimeMs,
-    /// The offset of the time index entry. Depending on the rules, it is that of the record, of the
-    /// batch's first or last record, or −1.
-    pub offset_of_max_timestamp: Offset,
     /// The broker rebuilt the batch instead of changing it in place.
     pub rebuilt: bool,
     pub(super) times: RecordTimes,

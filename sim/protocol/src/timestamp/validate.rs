@@ -8,7 +8,7 @@ use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampTy
 use super::error::{RecordFault, RejectedRecord, TimestampError};
 use super::policy::{TimestampPolicy, TimestampRules};
 use super::stored::{RecordTimes, StoredBatch, StoredHeader};
-use crate::types::{Offset, TimeMs, UNKNOWN_OFFSET};
+use crate::types::{Offset, TimeMs};
 
 /// Validates a batch that would be appended at `base_offset` when the leader's clock reads `now`,
 /// and returns its stored form.
@@ -26,7 +26,9 @@ pub fn validate(
 ) -> Result<StoredBatch, TimestampError> {
     assert!(!batch.records.is_empty(), "a batch has at least one record");
     let rejected = match policy.rules {
-        TimestampRules::Kafka3026 => first_invalid(batch, |record| fault_3026(policy, record, now)),
+        TimestampRules::Proposed3026 => {
+            first_invalid(batch, |record| fault_3026(policy, record, now))
+        }
         TimestampRules::V0_10 => {
             first_invalid(batch, |record| fault_0_10(policy, batch, record, now))
         }
@@ -41,7 +43,7 @@ pub fn validate(
         });
     }
     let store = match policy.rules {
-        TimestampRules::Kafka3026 => store_3026,
+        TimestampRules::Proposed3026 => store_3026,
         TimestampRules::V0_10 => store_0_10,
         _ => store_format_2,
     };
@@ -164,16 +166,12 @@ fn faults_format_2(
     rejected
 }
 
-/// Returns the largest timestamp above −1, and the index of the first record that has it.
-fn largest(batch: &SentBatch<'_>) -> Option<(TimeMs, usize)> {
-    let mut largest_so_far: Option<(TimeMs, usize)> = None;
-    for (index, record) in batch.records.iter().enumerate() {
-        let timestamp = effective_timestamp(batch, record);
-        if timestamp > largest_so_far.map_or(NO_TIMESTAMP, |(max, _)| max) {
-            largest_so_far = Some((timestamp, index));
-        }
-    }
-    largest_so_far
+/// Returns the largest timestamp, and at least −1.
+fn largest(batch: &SentBatch<'_>) -> TimeMs {
+    let records = batch.records.iter();
+    records
+        .map(|record| effective_timestamp(batch, record))
+        .fold(NO_TIMESTAMP, TimeMs::max)
 }
 
 /// Stores a batch by the rules of KAFKA-3026. LogAppendTime overwrites the timestamps. With
@@ -186,7 +184,6 @@ fn store_3026(
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
-    let (max, index) = largest(batch).unwrap_or((NO_TIMESTAMP, 0));
     let header = compression.is_compressed().then_some(StoredHeader {
         base_timestamp: NO_TIMESTAMP,
         max_timestamp: if overwritten { now } else { NO_TIMESTAMP },
@@ -194,12 +191,7 @@ fn store_3026(
     });
     StoredBatch {
         header,
-        max_timestamp: if overwritten { now } else { max },
-        offset_of_max_timestamp: if overwritten {
-            base
-        } else {
-            base + index as Offset
-        },
+        max_timestamp: if overwritten { now } else { largest(batch) },
         rebuilt: compression != batch.compression,
         times: if overwritten && header.is_none() {
             RecordTimes::All(now)
@@ -223,7 +215,6 @@ fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) 
         compression,
         header: None,
         max_timestamp: NO_TIMESTAMP,
-        offset_of_max_timestamp: UNKNOWN_OFFSET,
         rebuilt: false,
         times: RecordTimes::AsSent,
         types: None,
@@ -246,25 +237,20 @@ fn store_0_10(
         .any(|(expected, record): (Offset, _)| record.inner_offset != expected);
     let rebuilt = !batch.has_timestamps
         || (!uncompressed && (compression != batch.compression || renumbered));
-    let last = base + batch.records.len() as Offset - 1;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
-    let (max, index) = largest_0_10(batch);
-    let max_timestamp = if overwritten { now } else { max };
+    let max_timestamp = if overwritten {
+        now
+    } else {
+        largest_0_10(batch)
+    };
     let header = compression.is_compressed().then_some(StoredHeader {
         base_timestamp: NO_TIMESTAMP,
         max_timestamp,
         timestamp_type: policy.timestamp_type,
     });
-    let offset_of_largest = index.map(|index| base + index as Offset);
     StoredBatch {
         header,
         max_timestamp,
-        offset_of_max_timestamp: match (rebuilt, compression.is_compressed(), overwritten) {
-            (false, false, true) => base,
-            (false, false, false) => offset_of_largest.unwrap_or(-1),
-            (true, false, false) => offset_of_largest.unwrap_or(last),
-            (true, _, true) | (_, true, _) => last,
-        },
         rebuilt,
         times: if uncompressed && overwritten {
             RecordTimes::All(now)
@@ -281,7 +267,7 @@ fn store_0_10(
 }
 
 /// As [`largest`], but ignores the wrapper. Uncompressed messages of format 1 have none.
-fn largest_0_10(batch: &SentBatch<'_>) -> (TimeMs, Option<usize>) {
+fn largest_0_10(batch: &SentBatch<'_>) -> TimeMs {
     let unmarked = SentBatch {
         header: super::batch::SentHeader {
             timestamp_type: TimestampType::CreateTime,
@@ -289,7 +275,7 @@ fn largest_0_10(batch: &SentBatch<'_>) -> (TimeMs, Option<usize>) {
         },
         ..*batch
     };
-    largest(&unmarked).map_or((NO_TIMESTAMP, None), |(max, index)| (max, Some(index)))
+    largest(&unmarked)
 }
 
 /// Kafka from 0.11 on changes only the header, unless the codec changes.
@@ -303,21 +289,7 @@ fn store_format_2(
     let rebuilt = compression != batch.compression;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
     let is_marked_log_append_time = batch.header.timestamp_type == TimestampType::LogAppendTime;
-    let last = base + batch.records.len() as Offset - 1;
-    let largest = largest(batch);
-    let max_timestamp = if overwritten {
-        now
-    } else {
-        largest.map_or(NO_TIMESTAMP, |(max, _)| max)
-    };
-    let in_place_compressed = compression.is_compressed() && !rebuilt;
-    let names_record = policy.rules < TimestampRules::V3_8
-        && !(overwritten || rebuilt || compression.is_compressed());
-    let offset_of_max_timestamp = match largest {
-        Some((_, index)) if names_record => base + index as Offset,
-        None if !overwritten && !in_place_compressed => UNKNOWN_OFFSET,
-        _ => last,
-    };
+    let max_timestamp = if overwritten { now } else { largest(batch) };
     let base_timestamp = if rebuilt {
         effective_timestamp(batch, &batch.records[0])
     } else {
@@ -330,7 +302,6 @@ fn store_format_2(
             timestamp_type: policy.timestamp_type,
         }),
         max_timestamp,
-        offset_of_max_timestamp,
         rebuilt,
         times: if rebuilt && is_marked_log_append_time {
             RecordTimes::All(batch.header.max_timestamp)

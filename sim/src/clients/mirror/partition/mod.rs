@@ -173,8 +173,9 @@ impl MirrorPartition {
                 span: run,
             });
             if let Some(first) = first {
+                let now = clients.cx.now;
                 if let Some(timestamps) = clients.timestamps(self.stream) {
-                    timestamps.forward(first, start..end);
+                    timestamps.forward(first, start..end, now);
                 }
                 self.next_record += run.records();
             }

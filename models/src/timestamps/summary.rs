@@ -1,0 +1,67 @@
+//! The answer of `check timestamps`: what each policy does. A sentence needs the verdicts that prove it.
+
+use isrlab_checker::Verdict;
+use isrlab_sim::properties::Property::{self, *};
+use isrlab_sim::protocol::timestamp::TimestampType::{self, CreateTime, LogAppendTime};
+use itertools::Itertools;
+
+use super::profile::CONDITIONS;
+use crate::check::{Cell, Results};
+use crate::lag_summary::{cells, holds_when, set_summary, violated_when};
+
+pub(super) fn summarize(results: &mut Results) {
+    let holds = |property: Property| holds_when(results, property.name());
+    let violated = |property: Property| violated_when(results, cells(results, property.name()));
+    let proves = |policy, properties: &[Property]| {
+        properties
+            .iter()
+            .all(|it| verdicts(results, policy, it.name()) == [Verdict::Holds])
+    };
+    let election = verdicts(results, LogAppendTime, "monotone-on-election")
+        .contains(&Verdict::Violated)
+        .then(|| "if the leader changes".to_owned());
+    let falls = election
+        .into_iter()
+        .chain(violated(LogAppendTimeMonotonic))
+        .join(", or ");
+    let rejects = proves(CreateTime, &[RejectedLeavesLog, ValidIsAccepted])
+        && holds(CreateTimeWithinLimits).is_some();
+    let summary = [
+        proves(CreateTime, &[RecordTime]).then(|| "CreateTime keeps the producer's timestamp.".to_owned()),
+        rejects.then(|| "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.".to_owned()),
+        violated(CreateTimeWithinLimits).map(|when| format!("The limit can fail {when}.")),
+        proves(LogAppendTime, &[RecordTime, ValidIsAccepted]).then(|| "LogAppendTime overwrites every timestamp with the leader's clock, and has no limit.".to_owned()),
+        holds(LogAppendTimeMonotonic).map(|when| format!("LogAppendTime never falls under one leader {when}.")),
+        (!falls.is_empty()).then(|| format!("LogAppendTime can fall {falls}.")),
+    ];
+    let conditions = CONDITIONS
+        .iter()
+        .filter(|it| results.matrix.iter().any(|cell| is_under(cell, it.name)))
+        .map(|it| {
+            (
+                it.name,
+                format!("{}, {}", it.faults.timestamp_type(), it.when),
+            )
+        })
+        .collect_vec();
+    results.define("Conditions", conditions);
+    results.secondary = &["whole-batch-or-nothing", "index-lookup", "binary-search"];
+    set_summary(results, summary.into_iter().flatten().collect(), &[]);
+}
+
+fn is_under(cell: &Cell, condition: &str) -> bool {
+    cell.condition.as_deref() == Some(condition)
+}
+
+/// Returns the verdicts on a property under one policy. Equal neighbours are merged.
+fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Verdict> {
+    let conditions = CONDITIONS
+        .iter()
+        .filter(|it| it.faults.timestamp_type() == policy);
+    cells(results, property)
+        .into_iter()
+        .filter(|cell| conditions.clone().any(|it| is_under(cell, it.name)))
+        .map(|cell| cell.verdict)
+        .dedup()
+        .collect()
+}
