@@ -9,6 +9,7 @@ use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{
     FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups, rule_library,
 };
+use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use itertools::Itertools;
 use serde_json::{Value, json};
@@ -22,7 +23,7 @@ pub(crate) struct ListArgs {
     /// List the profiles that --profile accepts
     #[arg(long)]
     profiles: bool,
-    /// List the ISR rules that `isrlab show` prints as rule files
+    /// List the ISR rules and lag formulas that `isrlab show` prints as rule files
     #[arg(long, conflicts_with = "profiles")]
     rules: bool,
     /// Output format
@@ -32,7 +33,7 @@ pub(crate) struct ListArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ShowArgs {
-    /// Name of a built-in scenario (see `isrlab list`) or ISR rule (`isrlab list --rules`), or a scenario file
+    /// Name of a built-in scenario (see `isrlab list`), ISR rule or lag formula (`isrlab list --rules`), or a scenario file
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     scenario: String,
     /// Output format
@@ -65,7 +66,7 @@ pub(crate) fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     let (text, entries) = if args.profiles {
         with_lines(Profile::all().map(describe_profile).collect())
     } else if args.rules {
-        with_lines(rule_library().iter().map(describe_rule).try_collect()?)
+        rules()?
     } else {
         scenarios()?
     };
@@ -131,10 +132,41 @@ fn describe_rule(entry: &LibraryEntry) -> Result<Value, LoadError> {
     Ok(json!({ "name": entry.name, "about": about, "text": entry.text }))
 }
 
+fn describe_formula(formula: &Formula) -> Value {
+    let (about, lag) = (formula.about(), formula.text());
+    let text = format!(
+        "# {about}\n# With --rule, a copy gets the inputs of the recommended formula.\nlag = \"{lag}\"\n"
+    );
+    json!({ "name": formula.name(), "about": format!("{lag}. {about}"), "text": text })
+}
+
+/// Describes the built-in ISR rules and formulas as text and as JSON.
+fn rules() -> Result<(String, Vec<Value>), LoadError> {
+    let (lines, mut entries) = with_lines(rule_library().iter().map(describe_rule).try_collect()?);
+    let mut text = format!("ISR rules:\n{lines}");
+    for kind in ReaderKind::ALL {
+        let (lines, formulas) = with_lines(
+            Formula::all(kind, &[])
+                .iter()
+                .map(describe_formula)
+                .collect(),
+        );
+        text += &format!("\nFormulas for the lag of a {kind}:\n{lines}");
+        entries.extend(formulas);
+    }
+    Ok((text, entries))
+}
+
 pub(crate) fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
-    let data = match rule_library().iter().find(|it| it.name == args.scenario) {
-        Some(entry) => describe_rule(entry)?,
-        None => {
+    let name = args.scenario.as_str();
+    let rule = rule_library().iter().find(|it| it.name == name);
+    // A scenario can have the name of the formula that it is about.
+    let is_scenario = library().iter().any(|it| it.name == name);
+    let formula = Formula::built_in(name).filter(|_| !is_scenario);
+    let data = match (rule, formula) {
+        (Some(entry), _) => describe_rule(entry)?,
+        (_, Some(formula)) => describe_formula(&formula),
+        _ => {
             let allow_outside_files = false;
             let scenario = read(&args.scenario, allow_outside_files)?;
             json!({

@@ -23,8 +23,9 @@ pub(crate) struct ScenarioArgs {
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub seed: Option<u64>,
     /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. It runs on
-    /// top of each --profile, unless one of them names a rule, as in kafka-4.4+hybrid
-    #[arg(long, value_name = "FILE")]
+    /// top of each --profile, unless one of them names a rule, as in kafka-4.4+hybrid. Or add your
+    /// own formula for a lag: a file, or an expression such as 'end_offset - lro - 1'
+    #[arg(long, value_name = "RULE")]
     pub rule: Vec<String>,
     /// Also check the invariants in this file, which may be a scenario; repeatable
     #[arg(long, value_name = "FILE")]

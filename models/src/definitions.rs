@@ -1,8 +1,12 @@
-//! The user's own ISR rules and invariants, as the input of a check.
+//! The user's own ISR rules, formulas and invariants, as the input of a check.
+
+use std::sync::Arc;
 
 use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, TimerPhases, Topic};
 use isrlab_scenarios::{InvariantFile, OwnRule, RuleFile, Scenario};
+use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
 use isrlab_sim::spec::invariant::Invariant;
+use itertools::Itertools;
 
 use crate::error::CheckError;
 
@@ -15,6 +19,7 @@ const SETTINGS: [&str; 2] = [LAG_TIME, "min.insync.replicas"];
 #[derive(Clone, Debug, Default)]
 pub struct Definitions {
     pub(crate) rules: Vec<(file::Rule, OwnRule)>,
+    pub(crate) formulas: Vec<Arc<OwnFormula>>,
     /// The invariants for all rules.
     pub(crate) invariants: Vec<(file::Invariant, Invariant)>,
     pub(crate) settings: Settings,
@@ -50,9 +55,15 @@ impl Definitions {
             scenario = scenario.with_rule(rule)?;
         }
         let scenario = scenario.with_overrides(overrides)?;
-        let tables = scenario.file().rules.iter().cloned();
+        let tables = scenario
+            .file()
+            .rules
+            .iter()
+            .filter(|it| it.lag.is_none())
+            .cloned();
         Ok(Definitions {
             rules: tables.zip(scenario.rules().iter().cloned()).collect(),
+            formulas: scenario.formulas().to_vec(),
             invariants: invariants
                 .into_iter()
                 .flat_map(|file| file.tables.into_iter().zip(file.invariants))
@@ -61,15 +72,35 @@ impl Definitions {
         })
     }
 
+    /// Returns the formulas for the model of one kind of reader.
+    ///
+    /// # Errors
+    /// If there is an ISR rule, a broker setting, or a formula with the inputs of the other kind.
+    pub fn formulas_for(&self, kind: ReaderKind) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
+        let problem = if let Some((rule, _)) = self.rules.first() {
+            format!("--rule: {} is an ISR rule", rule.name())
+        } else if let Some(formula) = self.formulas.iter().find(|it| !it.fits(kind)) {
+            format!("--rule: {} is not a formula for a {kind}", formula.text)
+        } else if let Some(key) = SETTINGS.iter().find(|key| self.settings.has(key)) {
+            format!("--set {key}: the model has no such setting")
+        } else {
+            return Ok(self.formulas.clone());
+        };
+        let inputs = kind.inputs().iter().join(", ");
+        Err(CheckError::Invalid(format!(
+            "{problem}; this model takes a formula over {inputs}"
+        )))
+    }
+
     /// Returns the `replica.lag.time.max.ms` of `--set`, if it is given.
     pub(crate) fn lag_time_ms(&self) -> Option<i64> {
         let time = self.settings.get::<file::Millis<1, { i64::MAX }>>(LAG_TIME);
         time.map(|time| time.0 as i64)
     }
 
-    /// Whether there is a rule of the user.
+    /// Whether there is an ISR rule or a formula of the user.
     pub fn has_rules(&self) -> bool {
-        !self.rules.is_empty()
+        !(self.rules.is_empty() && self.formulas.is_empty())
     }
 }
 

@@ -233,6 +233,7 @@ impl Values {
             .rules
             .iter()
             .map(|it| it.0.name())
+            .chain(self.definitions.formulas.iter().map(|it| it.name.as_str()))
             .collect_vec();
         let built_in = parameter.accepted();
         let find = |name: &str| {

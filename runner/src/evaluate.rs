@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::Evaluation;
+use isrlab_sim::event::{Cause, Evaluation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::{InvariantResult, LimitKind, MetricId, ReadAt, RunSummary};
 
@@ -107,6 +107,16 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         } else {
             Status::Violated
         };
+        let evidence = if found.cause == Cause::OwnFormula {
+            let own = summary
+                .lag
+                .own_violations
+                .iter()
+                .filter(|it| it.0 == found.property);
+            Vec::from_iter(own.map(|(_, name)| format!("formula {name}"))).join(", ")
+        } else {
+            findings.repetition_note("")
+        };
         let check = Check {
             cause: found.cause.name().to_owned(),
             violation: Some(Box::new(Violation {
@@ -121,7 +131,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 kind_of(found.property, found.allowed_by.is_some()),
                 found.property.name(),
                 status,
-                findings.repetition_note(""),
+                evidence,
             )
         };
         let same = checks
@@ -218,12 +228,8 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
     });
     let has_backfill = (spec.consumers.iter().rev().skip(spec.lag.tasks()))
         .any(|it| it.start.as_nanos() > 0 || spec.topics[it.topic].storage.records > 0);
-    // The rules of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
-    let groups = spec
-        .lag
-        .share_groups
-        .iter()
-        .filter_map(|group| summary.lag.readers.get(&group.name));
+    // The formulas of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
+    let exact = summary.history.evaluations.get(Property::LagExact);
     let others = [
         (OVERLOAD, is_overloaded(summary.at(ReadAt::EndOfLoad))),
         (
@@ -240,9 +246,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
         ),
         (
             "a share group's reported lag was wrong",
-            groups
-                .flat_map(|it| &it.rules)
-                .any(|(_, counts)| counts.wrong_by_max > 0),
+            matches!(exact, Some(Evaluation::NotPromised(_))),
         ),
     ];
     by_metric.chain(

@@ -237,13 +237,20 @@ impl Plan {
         }
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
-        for (option, file) in self.scenario.layers().iter().filter_map(Layer::option) {
-            if option != "--set" && (has_rule || option != "--rule") {
+        let layers = self.scenario.layers().iter();
+        let layers = layers.filter(|it| has_rule || it.kind() != LayerKind::Rule);
+        for (option, file) in layers.filter_map(Layer::option) {
+            if option != "--set" {
                 command += &options(option, [file]);
             }
         }
         let mut settings = [self.overrides(), settings].concat();
-        settings.retain(|it| has_rule || !it.starts_with("rule."));
+        let is_for_formula = |setting: &str| {
+            let mut formulas = self.scenario.formulas().iter();
+            self.scenario.rules().is_empty()
+                || formulas.any(|it| setting.starts_with(&format!("rule.{}.", it.name)))
+        };
+        settings.retain(|it| has_rule || !it.starts_with("rule.") || is_for_formula(it));
         command += &options("--profile", profiles.iter().map(Profile::name));
         command + &options("--set", settings)
     }

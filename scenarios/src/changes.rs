@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::formula::ReaderKind;
 use isrlab_sim::protocol::membership::IsrRule;
 use itertools::Itertools;
 
@@ -17,7 +18,7 @@ use crate::scenario::{Scenario, Selection};
 pub struct Changes {
     /// The names of `--profile`.
     pub profiles: Vec<String>,
-    /// The names or files of `--rule`.
+    /// The names, files or expressions of `--rule`.
     pub rules: Vec<String>,
     /// More profiles: each is the name of its base, and a rule on top.
     pub rust_rules: Vec<(String, Arc<dyn IsrRule>)>,
@@ -76,6 +77,7 @@ impl Changes {
         if !self.overrides.is_empty() {
             scenario = scenario.with_overrides(&self.overrides)?;
         }
+        check_formulas_are_used(&scenario)?;
         Ok((scenario, notes))
     }
 
@@ -125,6 +127,32 @@ impl Changes {
         }
         Ok(())
     }
+}
+
+/// Refuses a formula that fits no reader of the scenario.
+fn check_formulas_are_used(scenario: &Scenario) -> Result<(), LoadError> {
+    let has = |kind| match kind {
+        ReaderKind::Mirror => !scenario.file().mirrors.is_empty(),
+        ReaderKind::ShareGroup => !scenario.file().share_groups.is_empty(),
+    };
+    for formula in scenario.formulas() {
+        let mut kinds = ReaderKind::ALL.into_iter().filter(|&it| formula.fits(it));
+        if !kinds.clone().any(has) {
+            let message = format!(
+                "the formula {} ({}) is for a {}, but the scenario has none",
+                formula.name,
+                formula.text,
+                kinds.join(" or ")
+            );
+            let help = "the scenario kafka-14112 has a mirror, and kip-1226 has a share group";
+            return Err(LoadError::in_file(
+                scenario.name(),
+                message,
+                Some(help.to_owned()),
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn resolve(scenario: &Scenario, name: &str) -> Result<Profile, LoadError> {

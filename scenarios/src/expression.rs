@@ -1,4 +1,4 @@
-//! Parses the expressions of ISR rules, invariants and expectations, and checks their names and units.
+//! Parses the expressions of ISR rules, formulas, invariants and expectations, and checks their names and units.
 //!
 //! The syntax is a subset of Rust's expressions, and `syn` parses it. A duration is a literal with a
 //! suffix, such as `500ms`. A rate is a number that is divided by `s`.
@@ -67,6 +67,7 @@ pub(crate) fn parse_with_comparisons<Q: Quantity>(
         (_, found) => {
             let example = match unit {
                 Unit::Time => "5s or lag_time_max / 2",
+                Unit::Records => "end_offset - lro - 1",
                 _ => "a <= b",
             };
             let problem = parser.problem(range_of(&syntax), format!("is {found}"));

@@ -14,8 +14,10 @@ pub enum LayerKind {
     BuiltIn,
     /// The scenario's own file.
     File,
-    /// A file that adds one `[[rule]]` table.
+    /// A file that adds one `[[rule]]` table with an ISR rule.
     Rule,
+    /// A file or an expression that adds one `[[rule]]` table with a formula.
+    Formula,
     /// A file that adds its `[[invariant]]` tables.
     Invariants,
     /// A setting of a real broker or client. Like a broker, a profile ignores a setting that it lacks.
@@ -30,7 +32,7 @@ pub enum LayerKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layer {
     pub(crate) kind: LayerKind,
-    /// The path or built-in name of a file; empty for an override.
+    /// The path or built-in name of a file, or the expression of a formula; empty for an override.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) file: String,
     pub(crate) text: String,
@@ -54,6 +56,17 @@ impl Layer {
         }
     }
 
+    /// Returns the layer of a formula that is the argument of `--rule` itself.
+    pub(crate) fn of_expression(expression: &str) -> Self {
+        // A JSON string is also a TOML string.
+        let text = format!("lag = {}", serde_json::Value::from(expression));
+        Layer::new(LayerKind::Formula, expression, &text)
+    }
+
+    pub(crate) fn is_expression(&self) -> bool {
+        *self == Layer::of_expression(&self.file)
+    }
+
     pub(crate) fn of_override(kind: LayerKind, key: &str, value: &str) -> Self {
         let (kind, key) = match key.trim().strip_prefix(PROPERTY_PREFIX) {
             Some(key) => (LayerKind::Property, key),
@@ -70,9 +83,12 @@ impl Layer {
     /// Returns its name in messages: a file, or an option such as `--set`.
     pub fn origin(&self) -> &str {
         match self.kind {
-            LayerKind::BuiltIn | LayerKind::File | LayerKind::Rule | LayerKind::Invariants => {
-                &self.file
-            }
+            LayerKind::Formula if self.is_expression() => "--rule",
+            LayerKind::BuiltIn
+            | LayerKind::File
+            | LayerKind::Rule
+            | LayerKind::Formula
+            | LayerKind::Invariants => &self.file,
             LayerKind::Property if self.place.is_empty() => "--properties",
             LayerKind::Property => &self.place,
             LayerKind::Set => "--set",
@@ -95,7 +111,7 @@ impl Layer {
     pub fn option(&self) -> Option<(&'static str, String)> {
         Some(match self.kind {
             LayerKind::BuiltIn | LayerKind::File => return None,
-            LayerKind::Rule => ("--rule", self.file.clone()),
+            LayerKind::Rule | LayerKind::Formula => ("--rule", self.file.clone()),
             LayerKind::Invariants => ("--invariants", self.file.clone()),
             LayerKind::Property => ("--set", format!("{PROPERTY_PREFIX}{}", self.text)),
             LayerKind::Set | LayerKind::Vary => ("--set", self.text.clone()),

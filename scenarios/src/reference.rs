@@ -1,5 +1,6 @@
 //! The scenario reference, as Markdown.
 
+use isrlab_sim::protocol::formula::LagInput;
 use isrlab_sim::protocol::membership::{Clause, RuleQuantity};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
@@ -184,6 +185,9 @@ fn append_expressions(page: &mut String) {
     *page += &markdown::table(["name", "meaning"], rows);
     *page += "\nAn invariant sees one partition at a time. In a scenario, `fault(\"NAME\")` is true while that fault is active.\n";
     let rows = StateQuantity::ALL.map(|it| [code(it.name()), it.description().into()]);
+    *page += &markdown::table(["name", "meaning"], rows);
+    *page += "\nA [formula](../guides/own-formula.md) for a lag reads these inputs.\n";
+    let rows = LagInput::ALL.map(|it| [code(it.name()), it.description().into()]);
     *page += &markdown::table(["name", "meaning"], rows);
     *page += "\nAn expectation reads the [metrics](output.md#metrics). With `at` it reads one sample of the subject in `of` instead.\n";
     let rows = SampleQuantity::ALL.map(|it| [code(it.name()), it.description().into()]);

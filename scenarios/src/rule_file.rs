@@ -1,7 +1,8 @@
-//! Files with one ISR rule (`--rule`), or with invariants (`--invariants`).
+//! Files with one ISR rule or formula (`--rule`), or with invariants (`--invariants`).
 
 use std::path::Path;
 
+use isrlab_sim::protocol::formula::{Formula, LagInput};
 use isrlab_sim::spec::FaultSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
@@ -27,11 +28,22 @@ pub struct RuleFile {
 }
 
 impl RuleFile {
-    /// Reads a rule of the [`rule_library`], or else a file.
+    /// Reads a rule of the [`rule_library`], a file, or a formula such as `end_offset - lro - 1`.
     ///
     /// # Errors
     /// If the file cannot be read, or has a mistake.
     pub fn load(reference: &str) -> Result<RuleFile, LoadError> {
+        if !Path::new(reference).is_file() {
+            if Formula::built_in(reference).is_some() {
+                let message = format!("{reference} is a built-in formula, which needs no --rule");
+                let help =
+                    format!("`isrlab show {reference}` prints it as a file that you can change");
+                return Err(LoadError::in_file("--rule", message, Some(help)));
+            }
+            if is_expression(reference) {
+                return RuleFile::check(Layer::of_expression(reference));
+            }
+        }
         let names = || rule_library().iter().map(|entry| entry.name);
         let text = match rule_library().iter().find(|entry| entry.name == reference) {
             Some(entry) => Ok(entry.text.to_owned()),
@@ -49,28 +61,49 @@ impl RuleFile {
     }
 
     /// Reads a rule from a text. `origin` is its name in messages, and gives the rule its default
-    /// name. A name that a built-in profile has gets the prefix `custom-`.
+    /// name. A name that a built-in profile or formula has gets the prefix `custom-`.
     ///
     /// # Errors
     /// If the text has a mistake.
     pub fn parse(text: &str, origin: &str) -> Result<RuleFile, LoadError> {
-        let layer = Layer::new(LayerKind::Rule, origin, text);
-        read(
-            text,
-            origin,
+        RuleFile::check(Layer::new(LayerKind::Rule, origin, text))
+    }
+
+    fn check(mut layer: Layer) -> Result<RuleFile, LoadError> {
+        let check = |mut table: Rule, root| {
+            if !layer.is_expression() {
+                table.name = rule_name(table.name.as_deref(), layer.origin());
+            }
+            match &table.lag {
+                Some(text) => rules::formula(&table, text, &root).map(drop)?,
+                None => rules::rule(&table, &root, &[]).map(drop)?,
+            }
+            Ok(table)
+        };
+        let table = read(
+            &layer.text,
+            layer.origin(),
             SchemaNode::section("rule"),
-            |mut table: Rule, root| {
-                table.name = rule_name(table.name.as_deref(), origin);
-                rules::rule(&table, &root, &[])?;
-                Ok(RuleFile { layer, table })
-            },
-        )
+            check,
+        )?;
+        if table.lag.is_some() {
+            layer.kind = LayerKind::Formula;
+        }
+        Ok(RuleFile { layer, table })
     }
 
     /// Returns the values of the file.
     pub fn table(&self) -> &Rule {
         &self.table
     }
+}
+
+/// Whether an argument of `--rule` is meant as a formula. Names and paths can also contain `-` and `/`.
+fn is_expression(reference: &str) -> bool {
+    let has_input = reference
+        .split(['-', '/'])
+        .any(|it| LagInput::NAMES.contains(&it));
+    !reference.ends_with(".toml") && (has_input || reference.contains([' ', '+', '*', '(']))
 }
 
 /// The checked `[[invariant]]` tables of a scenario, or of a file that has nothing else.

@@ -11,6 +11,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::Cause;
 use isrlab_sim::history::Violation;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::formula::OwnFormula;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::spec::invariant::Invariant;
 use isrlab_sim::summary::{MetricId, RunSummary};
@@ -223,7 +224,12 @@ impl Scenario {
         self.with_layers([InvariantFile::load(path, &self.blueprint.faults)?.layer])
     }
 
-    /// Returns its `[[rule]]` tables.
+    /// Returns the formulas among its `[[rule]]` tables.
+    pub fn formulas(&self) -> &[Arc<OwnFormula>] {
+        &self.blueprint.lag.own_formulas
+    }
+
+    /// Returns the ISR rules among its `[[rule]]` tables.
     pub fn rules(&self) -> &[OwnRule] {
         &self.blueprint.rules
     }

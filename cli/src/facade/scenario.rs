@@ -104,6 +104,8 @@ impl Scenario {
 
     /// Adds a rule file, or a rule of `isrlab list --rules`. It runs on top of each
     /// [`profile`](Self::profile), unless one of them names a rule, as in `kafka-4.4+hybrid`.
+    ///
+    /// It also takes a formula for a lag, as a file or as an expression such as `end_offset - lro - 1`.
     pub fn rule(mut self, name_or_path: &str) -> Self {
         self.changes.rules.push(name_or_path.into());
         self

@@ -354,7 +354,7 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
                 "a cluster of more than 20 brokers",
                 spec.brokers.len() > BROKERS_MAX,
             ),
-            ("a custom [[rule]]", !scenario.rules().is_empty()),
+            ("a custom [[rule]]", !scenario.file().rules.is_empty()),
             (
                 "compression.type",
                 kafka_settings(scenario).any(is_compressed),

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use isrlab_sim::properties::lag::MirrorProgress;
+use isrlab_sim::properties::lag::ReaderProgress;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 use isrlab_sim::protocol::{Offset, TimeMs};
 
@@ -95,13 +95,13 @@ pub struct MirrorState {
     pub(crate) responses_since_done: u8,
 }
 
-impl MirrorProgress for MirrorState {
+impl ReaderProgress for MirrorState {
     fn records(&self, offsets: Range<Offset>) -> i64 {
         let offsets = below(offsets.end as u8) & !below(offsets.start as u8);
         (self.records & offsets).count_ones().into()
     }
 
-    fn copied(&self) -> impl Iterator<Item = Range<Offset>> {
+    fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
         let unacknowledged = self.in_flight & !self.acknowledged;
         let copied = self.in_target & below(self.position) & !unacknowledged;
         members(copied).map(Offset::from).map(|at| at..at + 1)

@@ -85,7 +85,7 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
             lines,
         ));
     }
-    for (name, counts) in &reader.rules {
+    for name in reader.formulas.iter().map(|it| it.0.name()) {
         let reported = lag
             .rules
             .get(name)?
@@ -98,12 +98,6 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
             Series::line("reported", LINES[0], steps(reported, end)),
         ];
         let mut row = Row::new(&format!("{name}, records: "), Scale::Count, series);
-        let kinds = counts.by_accuracy().into_iter().filter(|it| it.1 > 0);
-        row.note = kinds
-            .map(|(kind, samples)| {
-                format!("{} {kind}", share(samples as f64 / counts.samples as f64))
-            })
-            .join(", ");
         let (low, high) = row.extent(ALL);
         if (high - low) * OWN_AXIS_RATIO >= all.1 - all.0 {
             row.includes = all;

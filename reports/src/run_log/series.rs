@@ -44,7 +44,7 @@ pub(crate) struct LagSeries {
     /// By partition index: times and true lags.
     pub partitions: BTreeMap<PartitionIndex, Downsampler<(u64, i64), 1>>,
     /// The totals, by the name of the rule. Downsampling keeps the largest backlog, overestimate and underestimate.
-    pub rules: BTreeMap<&'static str, Downsampler<LagPoint, 3>>,
+    pub rules: BTreeMap<String, Downsampler<LagPoint, 3>>,
 }
 
 /// Lags in records.
@@ -103,7 +103,7 @@ impl Series {
         let &LagSample {
             actor,
             partition,
-            truth,
+            backlog: truth,
             reported,
             ..
         } = sample;
@@ -125,7 +125,7 @@ impl Series {
         if sample.is_total {
             let points = lag
                 .rules
-                .entry(sample.rule)
+                .entry(sample.formula.name().to_owned())
                 .or_insert_with(|| Downsampler::new(self.points_max));
             let error = reported.map(|reported| (reported - truth) as f64);
             points.push([Some(truth as f64), error, error.map(|it| -it)], || {

@@ -31,7 +31,7 @@ const METRICS_INTRODUCTION: &str = "
 
 A metric is read either at `duration`, when the load stops, or after the run has [settled](verdicts.md). \"The end\" means that time.
 The time of something that never happened has no value.
-`mirror_lag_RULE_*` is the lag that one of [the rules](../findings/lag.md) reports. Records in flight do not count as being behind.
+`mirror_lag_FORMULA_*` is the lag that one of [the formulas](../findings/lag.md) reports. `share_lag_*` follows `kip-1226` unless it names a formula, and `own_lag_*` combines [your own formulas](../guides/own-formula.md). Records in flight do not count as being behind.
 ";
 
 const EVENTS_INTRODUCTION: &str = "

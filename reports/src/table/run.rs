@@ -2,7 +2,7 @@
 
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{BatchOutcome, Event, LagParts, PartitionIndex, TimestampCheck};
+use isrlab_sim::event::{BatchOutcome, Event, PartitionIndex, TimestampCheck};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use isrlab_sim::spec::ClusterSpec;
@@ -195,7 +195,7 @@ struct TimestampRow<'a> {
     fault: Option<&'a str>,
 }
 
-/// One row is the lag of one mirror by one rule, or of one share group, in one partition or in
+/// One row is the lag of one mirror or share group by one formula, in one partition or in
 /// total, every `sample.every`. Large clusters sample partitions less often.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "lag")]
@@ -210,24 +210,28 @@ struct LagRow<'a> {
     is_total: bool,
     /// The mirror or share group that reads the partition.
     actor: &'a str,
-    /// The rule that computes the lag.
-    rule: &'a str,
+    /// The formula that computes the lag.
+    formula: &'a str,
     /// The reported lag. A sum omits the unknown ones.
     reported_records: Option<i64>,
-    /// Records still to be replicated or delivered.
-    true_records: i64,
-    /// Reported minus true lag.
+    /// Records left to process, or to process again.
+    backlog_records: i64,
+    /// The reported lag minus the backlog.
     error_records: Option<i64>,
-    /// Ages of the end offset and of the progress that the rule uses.
+    /// Ages of the end offset and of the progress that the formula uses.
     end_age_ms: Option<i64>,
-    /// Ages of the end offset and of the progress that the rule uses.
+    /// Ages of the end offset and of the progress that the formula uses.
     progress_age_ms: Option<i64>,
-    /// `exact`; `stale` if the lag differs only because its inputs are old; `wrong`; or `unknown`.
-    accuracy: &'a str,
     /// Records copied, accepted or rejected since time 0.
     processed_records: u64,
-    /// A share group's last reported start offset.
+    /// The end offset from which the reported lag was computed. The four inputs are empty for a sum.
+    end_offset: Option<i64>,
+    /// A mirror's last replicated offset at that time. For `flushed`, the flushed offset.
+    lro: Option<i64>,
+    /// A share group's start offset, as read from the share coordinator.
     start_offset: Option<i64>,
+    /// A share group's finished records from that start offset on.
+    delivery_complete_count: Option<i64>,
 }
 
 /// One row is one network card, disk or link between racks since the previous sample.
@@ -305,20 +309,17 @@ pub(crate) fn write_event(
             partition: lag.partition.map(|it| place(it).partition),
             is_total: lag.is_total,
             actor: lag.actor,
-            rule: lag.rule,
+            formula: lag.formula.name(),
             reported_records: lag.reported,
-            true_records: lag.truth,
-            error_records: lag.reported.map(|reported| reported - lag.truth),
+            backlog_records: lag.backlog,
+            error_records: lag.error(),
             end_age_ms: lag.end_age_ms.map(TimeMs::as_millis),
             progress_age_ms: lag.progress_age_ms.map(TimeMs::as_millis),
-            accuracy: lag.accuracy().name(),
             processed_records: lag.processed,
-            start_offset: match lag.parts {
-                LagParts::Share { described, .. } => {
-                    described.and_then(|it| known(it.start_offset))
-                }
-                _ => None,
-            },
+            end_offset: lag.inputs.end_offset,
+            lro: lag.inputs.lro,
+            start_offset: lag.inputs.start_offset,
+            delivery_complete_count: lag.inputs.delivery_complete_count,
         }),
         Event::Utilisation(used) => rows.push(UtilisationRow {
             time_ms,

@@ -5,7 +5,7 @@ use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
-use isrlab_sim::protocol::mirror::MirrorFormula;
+use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::spec::PartitionRef;
 use isrlab_sim::summary::metric::Component;
 use isrlab_sim::summary::{METRICS, Metric, PropertyHistory};
@@ -21,7 +21,7 @@ use crate::expect::{
 };
 use crate::expression::parse;
 use crate::file::{Duration, Expect, PartitionChange, ScenarioFile};
-use crate::suggest::{did_you_mean, excerpt, quoted_list};
+use crate::suggest::{did_you_mean, excerpt};
 
 /// Where a scenario comes from. It decides which expectations apply.
 #[derive(Clone, Copy, Debug)]
@@ -317,22 +317,34 @@ impl CheckBuilder<'_> {
             _ => Ok(partition.map(|it| blueprint.global_partition(it))),
         };
         let (mirrors, groups) = (&blueprint.lag.mirrors, &blueprint.lag.share_groups);
-        match Vec::from_iter(reader.split_whitespace())[..] {
-            ["mirror", name, "by", rule] => {
+        let subject = |kind, name: &str, by: &[&str], partition| {
+            let all = blueprint.lag.formulas(kind);
+            let formula = match by.last() {
+                Some(name) => choose(name, &all, Formula::name, at)?.clone(),
+                None => Formula::recommended(kind),
+            };
+            Ok(Subject::Reader {
+                kind,
+                name: name.to_owned(),
+                formula,
+                partition,
+            })
+        };
+        match &Vec::from_iter(reader.split_whitespace())[..] {
+            ["mirror", name, by @ ..] if matches!(by, [] | ["by", _]) => {
                 let mirror = &mirrors[find("mirror", name, mirrors.iter().map(|it| &it.name), at)?];
-                Ok(Subject::Mirror {
-                    name: name.to_owned(),
-                    rule: choose(rule, MirrorFormula::NAMES, |name| name, at)?,
-                    partition: index(&|source| mirror.partitions.iter().any(|it| it.0 == source))?,
-                })
+                let partition = index(&|source| mirror.partitions.iter().any(|it| it.0 == source))?;
+                subject(ReaderKind::Mirror, name, by, partition)
             }
-            ["share-group", name] => {
+            ["share-group", name, by @ ..] if matches!(by, [] | ["by", _]) => {
                 let names = groups.iter().map(|it| &it.name);
                 let topic = groups[find("share-group", name, names, at)?].topic;
-                Ok(Subject::ShareGroup {
-                    name: name.into(),
-                    partition: index(&|it| it.0 == topic)?,
-                })
+                subject(
+                    ReaderKind::ShareGroup,
+                    name,
+                    by,
+                    index(&|it| it.0 == topic)?,
+                )
             }
             _ => {
                 let partition = self.partition(self.table.of.as_deref())?;
@@ -355,10 +367,8 @@ impl CheckBuilder<'_> {
         let topics = &blueprint.topics;
         let mut accepted = format!("a partition such as \"{}-0\"", topics[0].name);
         if table.holds.is_some() {
-            let rules = quoted_list(&MirrorFormula::NAMES);
-            accepted += &format!(
-                ", \"share-group NAME\", or \"mirror NAME by RULE\" with the rule {rules}"
-            );
+            accepted +=
+                ", or \"mirror NAME\" or \"share-group NAME\" with an optional \"by FORMULA\"";
         }
         let Some(name) = name else {
             // If an override adds partitions, the expectation is still about the first one.
@@ -488,10 +498,10 @@ fn with_help<T>(result: Result<T, Problem>, help: Option<String>) -> Result<T, P
 }
 
 /// Returns the choice that has this name.
-fn choose<T: Copy>(
+fn choose<'a, T: Copy>(
     name: &str,
     choices: impl IntoIterator<Item = T>,
-    name_of: fn(T) -> &'static str,
+    name_of: fn(T) -> &'a str,
     at: &Location,
 ) -> Result<T, Problem> {
     let choices = Vec::from_iter(choices);

@@ -86,7 +86,7 @@ pub(crate) struct Blueprint {
     producers: Vec<ProducerSpec>,
     pub faults: Vec<FaultSpec>,
     /// The mirrors and share groups.
-    lag: LagSpec,
+    pub lag: LagSpec,
 }
 
 impl Blueprint {
@@ -132,7 +132,7 @@ impl Blueprint {
         let file = &this.file;
         let root = &this.root;
         let faults = &this.faults;
-        this.rules = rules::build(&file.rules, root, faults)?;
+        (this.rules, this.lag.own_formulas) = rules::build(&file.rules, root, faults)?;
         this.invariants = rules::invariants(&file.invariants, root, &Default::default(), faults)?;
         rules::check_invariant_names(file, root)?;
         expect::check_allowed(file, root)?;

@@ -7,6 +7,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::expression::{Expression, Unit};
+use isrlab_sim::protocol::formula::{Formula, LagInput, OwnFormula, ReaderKind};
 use isrlab_sim::protocol::membership::{Clause, ExpressionRule, IsrRule, RuleQuantity};
 use isrlab_sim::protocol::{IsrProfile, Profile};
 use isrlab_sim::spec::FaultSpec;
@@ -51,13 +52,15 @@ impl OwnRule {
     }
 }
 
+/// Returns the ISR rules and the formulas.
 pub(super) fn build(
     tables: &[file::Rule],
     root: &Location,
     faults: &[FaultSpec],
-) -> Result<Vec<OwnRule>, Problem> {
+) -> Result<(Vec<OwnRule>, Vec<Arc<OwnFormula>>), Problem> {
     let mut names = HashSet::new();
-    let rules = root.zip("rule", tables).map(|(table, at)| {
+    let (mut rules, mut formulas) = (Vec::new(), Vec::new());
+    for (table, at) in root.zip("rule", tables) {
         claim_name(&mut names, table.name(), "rule", at)?;
         if table.name().parse::<Profile>().is_ok() {
             let message = format!(
@@ -66,9 +69,49 @@ pub(super) fn build(
             );
             return at.refuse("name", message, "a unique name");
         }
-        rule(table, at, faults)
-    });
-    rules.collect()
+        match &table.lag {
+            Some(text) => formulas.push(Arc::new(formula(table, text, at)?)),
+            None => rules.push(rule(table, at, faults)?),
+        }
+    }
+    Ok((rules, formulas))
+}
+
+/// Checks a table whose `lag` is `text`.
+pub(crate) fn formula(
+    table: &file::Rule,
+    text: &str,
+    at: &Location,
+) -> Result<OwnFormula, Problem> {
+    const KEYS: [&str; 4] = ["lag", "name", "about", "parameters"];
+    if let Some(key) = at.keys().into_iter().find(|key| !KEYS.contains(key)) {
+        return at.refuse(
+            key,
+            "belongs to an ISR rule, but `lag` makes this a formula",
+            KEYS.join(", "),
+        );
+    }
+    if Formula::built_in(table.name()).is_some() {
+        return at.refuse("name", "is the name of a built-in formula", "a unique name");
+    }
+    check_parameter_names(&table.parameters, at.entry("parameters"))?;
+    let inputs = LagInput::ALL.into_iter().map(|it| (it.to_string(), it));
+    let names = names(&table.parameters, inputs);
+    let formula = OwnFormula {
+        name: table.name().to_owned(),
+        text: text.split_whitespace().join(" "),
+        expression: parse(text, Unit::Records, &names, at.entry("lag"))?,
+    };
+    if !ReaderKind::ALL.into_iter().any(|kind| formula.fits(kind)) {
+        let accepted = ReaderKind::ALL
+            .map(|kind| format!("for a {kind}: {}", kind.inputs().iter().join(", ")));
+        return at.refuse(
+            "lag",
+            "mixes the inputs of a mirror and of a share group",
+            accepted.join("; "),
+        );
+    }
+    Ok(formula)
 }
 
 pub(crate) fn rule(
@@ -127,7 +170,10 @@ fn check_parameter_names(
     at: &Location,
 ) -> Result<(), Problem> {
     for name in parameters.keys() {
-        if name.parse::<RuleQuantity>().is_ok() || name.parse::<StateQuantity>().is_ok() {
+        if name.parse::<RuleQuantity>().is_ok()
+            || name.parse::<StateQuantity>().is_ok()
+            || name.parse::<LagInput>().is_ok()
+        {
             return at.refuse(name, "has the name of a quantity", "another name");
         }
         if syn::parse_str::<syn::Ident>(name).is_err() {

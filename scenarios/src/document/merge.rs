@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::formula::Formula;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
@@ -18,11 +19,18 @@ pub(super) fn add_file<'a>(
     start: usize,
 ) {
     match layer.kind {
-        LayerKind::Rule => {
+        LayerKind::Rule | LayerKind::Formula => {
             let given = file.remove("name");
             let span = given.as_ref().map_or(0..0, Spanned::span);
             let given = given.as_ref().and_then(|name| name.get_ref().as_str());
-            if let Some(name) = rule_name(given, &layer.file) {
+            let name = if layer.is_expression() {
+                // The first rule keeps the default name.
+                let earlier = root.get("rule").and_then(|it| it.get_ref().as_array());
+                earlier.map(|rules| format!("custom-{}", rules.len() + 1))
+            } else {
+                rule_name(given, &layer.file)
+            };
+            if let Some(name) = name {
                 let name = Spanned::new(span, DeValue::String(name.into()));
                 file.insert(Spanned::new(0..0, "name".into()), name);
             }
@@ -53,7 +61,7 @@ pub(super) fn push<'a>(root: &mut DeTable<'a>, section: &'a str, table: Spanned<
 }
 
 /// Returns the name of the rule in `file`: the `given` one, or else that of the file. A name that a
-/// built-in profile has gets the prefix `custom-`.
+/// built-in profile or formula has gets the prefix `custom-`.
 pub(crate) fn rule_name(given: Option<&str>, file: &str) -> Option<String> {
     let stem = || {
         Some(
@@ -64,7 +72,8 @@ pub(crate) fn rule_name(given: Option<&str>, file: &str) -> Option<String> {
         )
     };
     let name = given.or_else(stem)?;
-    let prefix = name.parse::<Profile>().map_or("", |_| "custom-");
+    let is_taken = name.parse::<Profile>().is_ok() || Formula::built_in(name).is_some();
+    let prefix = if is_taken { "custom-" } else { "" };
     Some(format!("{prefix}{name}")).filter(|name| is_name(name))
 }
 

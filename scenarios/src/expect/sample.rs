@@ -6,6 +6,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, LagParts, LagSample, PartitionIndex, Sample};
 use isrlab_sim::interval::Interval;
 use isrlab_sim::protocol::expression::{Quantity, Unit};
+use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use itertools::Itertools;
 
 use self::SampleQuantity::*;
@@ -20,12 +21,11 @@ isrlab_sim::protocol::quantities! {
         InIsr, "in_isr", Condition, "Partition: `in_isr(2)` says that broker 2 is in the ISR.";
         HasOffset, "has_offset", Condition, "Partition: `has_offset(2)` says that `offset(2)` is known.";
         Offset, "offset", Offset, "Partition: `offset(2)` is `leo(2)` as the leader knows it; unknown without an acting leader, and before the first fetch.";
-        Leo, "leo", Offset, "Partition: `leo(2)` is the log end offset of broker 2. Mirror: the end offset that its rule uses.";
-        Lro, "lro", Offset, "Mirror: the last replicated offset of its rule.";
-        LagThen, "lag_then", Records, "Mirror: the part of `true_lag` that was in the source when `leo` was read.";
+        Leo, "leo", Offset, "Partition: `leo(2)` is the log end offset of broker 2. Mirror: the end offset that its formula uses.";
+        Lro, "lro", Offset, "Mirror: the last replicated offset of its formula.";
         HasReportedLag, "has_reported_lag", Condition, "Mirror or share group: `reported_lag` is known.";
         ReportedLag, "reported_lag", Records, "Mirror or share group: the last reported lag.";
-        TrueLag, "true_lag", Records, "Mirror or share group: the records still to be replicated or delivered.";
+        Backlog, "backlog", Records, "Mirror or share group: the records left to process, or to process again.";
         EndAge, "end_age", Time, "Mirror or share group: the age of the end offset in the report.";
         StartOffset, "start_offset", Offset, "Share group: the leader's start offset (SPSO).";
         EndOffset, "end_offset", Offset, "Share group: the leader's end offset (SPEO).";
@@ -60,15 +60,10 @@ pub(crate) enum Subject {
         /// The brokers that have a replica at some time.
         brokers: Vec<i32>,
     },
-    Mirror {
+    Reader {
+        kind: ReaderKind,
         name: String,
-        /// The rule that computes the lag.
-        rule: &'static str,
-        /// A cluster-wide index; `None` for the total.
-        partition: Option<PartitionIndex>,
-    },
-    ShareGroup {
-        name: String,
+        formula: Formula,
         /// A cluster-wide index; `None` for the total.
         partition: Option<PartitionIndex>,
     },
@@ -76,11 +71,14 @@ pub(crate) enum Subject {
 
 impl Subject {
     pub(crate) fn quantities(&self) -> Vec<Sampled> {
-        const OF_LAG: &[SampleQuantity] = &[HasReportedLag, ReportedLag, TrueLag, EndAge];
+        const OF_LAG: &[SampleQuantity] = &[HasReportedLag, ReportedLag, Backlog, EndAge];
         let plain = match self {
             Subject::Partition { .. } => vec![HighWatermark, IsrSize],
-            Subject::Mirror { .. } => [&[Leo, Lro, LagThen], OF_LAG].concat(),
-            Subject::ShareGroup { .. } => [
+            Subject::Reader {
+                kind: ReaderKind::Mirror,
+                ..
+            } => [&[Leo, Lro], OF_LAG].concat(),
+            Subject::Reader { .. } => [
                 OF_LAG,
                 &[StartOffset, EndOffset, InFlight],
                 &[PersistedStartOffset, PersistedCount],
@@ -97,16 +95,16 @@ impl Subject {
     }
 
     fn is_in(&self, sample: &LagSample<'_>) -> bool {
-        let (name, rule, partition) = match self {
-            Subject::Mirror {
-                name,
-                rule,
-                partition,
-            } => (name, *rule, *partition),
-            Subject::ShareGroup { name, partition } => (name, sample.rule, *partition),
-            Subject::Partition { .. } => return false,
+        let Subject::Reader {
+            name,
+            formula,
+            partition,
+            ..
+        } = self
+        else {
+            return false;
         };
-        (name == sample.actor && rule == sample.rule)
+        (name == sample.actor && formula == sample.formula)
             && partition.map_or(sample.is_total, |it| sample.partition == Some(it))
     }
 }
@@ -186,11 +184,10 @@ fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
     match (quantity, sample.parts) {
         (HasReportedLag, _) => Some(sample.reported.is_some().into()),
         (ReportedLag, _) => sample.reported,
-        (TrueLag, _) => Some(sample.truth),
+        (Backlog, _) => Some(sample.backlog),
         (EndAge, _) => sample.end_age_ms.map(|age| age.as_millis()),
         (Leo, Mirror { leo, .. }) => leo,
         (Lro, Mirror { lro, .. }) => lro,
-        (LagThen, Mirror { truth_at_read, .. }) => truth_at_read,
         (StartOffset, Share { leader, .. }) => Some(leader.start_offset()),
         (EndOffset, Share { leader, .. }) => Some(leader.end_offset()),
         (InFlight, Share { leader, .. }) => {

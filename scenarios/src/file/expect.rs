@@ -25,7 +25,7 @@ pub struct Expect {
     /// failure. Default: none.
     pub given: Option<String>,
     /// The subject: a topic for timestamp metrics, or a partition such as `orders-0`. With `at`
-    /// also `share-group NAME` or `mirror NAME by RULE`, optionally followed by `on orders-0`.
+    /// also `share-group NAME` or `mirror NAME`, optionally followed by `by FORMULA` and `on orders-0`.
     ///
     /// A total of several partitions has no offsets. Default: the whole cluster, or its only
     /// partition.

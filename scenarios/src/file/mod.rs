@@ -224,11 +224,12 @@ impl ScenarioFile {
         self.summary.as_deref().unwrap_or_default().trim()
     }
 
-    /// Makes it compare only this profile, and removes the other rules.
+    /// Makes it compare only this profile, and removes the other ISR rules.
     pub fn compare_only(&mut self, profile: &Profile) {
         self.compare = vec![profile.name().into()];
         let used = profile.custom_rule().map(|rule| rule.name());
-        self.rules.retain(|rule| Some(rule.name()) == used);
+        self.rules
+            .retain(|rule| rule.lag.is_some() || Some(rule.name()) == used);
     }
 
     /// Returns the names of its invariants, including those of its rules.

@@ -14,6 +14,8 @@ use super::{NAME_PATTERN, Parameter};
 /// run it alone, or a name such as `kafka-4.4+NAME` to run it on top of a version. If `compare`
 /// does not name it, it is added: on top of the last profile if that is a Kafka version, and
 /// otherwise alone.
+///
+/// A table with `lag` is [your own formula](../guides/own-formula.md) instead, and runs under every profile.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[rule]]")]
@@ -23,6 +25,9 @@ pub struct Rule {
     pub name: Option<String>,
     /// A description of the rule. Default: nothing.
     pub about: Option<String>,
+    /// A formula for the lag of mirrors or share groups, such as `end_offset - lro - 1`. Only `name`,
+    /// `about` and `parameters` can go with it. Default: the table is an ISR rule.
+    pub lag: Option<String>,
     /// The built-in rule below it when it runs alone. That rule decides where a key is absent, and
     /// resets the followers' state after an election. On top of a profile, the profile does both.
     /// Default: `"equal-leo"`.

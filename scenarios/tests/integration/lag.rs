@@ -38,7 +38,7 @@ fn a_defect_can_be_added_to_the_rules_of_2024() {
             let scenario = changed(name, "[[share-group]]", &keys).unwrap();
             let last = summary(&scenario, &mut NoObserver)
                 .lag
-                .rule("kip-1226")
+                .formula("kip-1226")
                 .last;
             assert_eq!(last, Some(lag), "{name} with {defect}");
         }
@@ -58,7 +58,8 @@ fn a_share_group_from_before_the_upgrade_has_no_lag_until_it_writes() {
     let old = changed("share-lag", "name = \"workers\"", old).unwrap();
     let summary = summary(&old, &mut NoObserver);
     assert!(
-        summary.lag.rule("kip-1226").unknown > 0 && summary.lag.rule("kip-1226").last == Some(0)
+        summary.lag.formula("kip-1226").unknown > 0
+            && summary.lag.formula("kip-1226").last == Some(0)
     );
 }
 
@@ -73,9 +74,9 @@ fn a_mirror_is_sampled_once_for_each_rule() {
                 && at.as_millis() == 1_050
             {
                 self.0.push((
-                    sample.rule.to_owned(),
+                    sample.formula.name().to_owned(),
                     sample.reported,
-                    sample.truth,
+                    sample.backlog,
                     sample.end_age_ms.map(TimeMs::as_millis),
                 ));
             }
@@ -217,7 +218,7 @@ fn errors_list_the_accepted_values() {
             "mirror-lag",
             "holds = ",
             "at = '1s'\nof = 'mirror us by proposed-14112'\nholds = ",
-            "reported_lag, true_lag",
+            "reported_lag, backlog",
         ),
     ];
     for (name, from, to, accepted) in cases {
@@ -242,12 +243,12 @@ fn a_lag_is_compared_with_the_sample_at_that_time() {
         (
             "reported_lag == 0",
             "!has_reported_lag",
-            "has_reported_lag = true, true_lag = 1",
+            "has_reported_lag = true, backlog = 1",
         ),
         (
-            "5 && true_lag == 7",
-            "5 && true_lag == 6",
-            "reported_lag = 5, true_lag = 7",
+            "5 && backlog == 7",
+            "5 && backlog == 6",
+            "reported_lag = 5, backlog = 7",
         ),
         ("in_flight == 2", "in_flight == 1", "in_flight = 2"),
         (
@@ -294,12 +295,15 @@ fn late_writes_make_the_lag_too_high() {
     let late = summary(&scenario, &mut NoObserver).lag;
     // Without faults the lag is at most 4 in either group.
     assert!(
-        late.rule("kip-1226").max > Some(4) && late.rule("kip-1226").last == Some(0),
+        late.formula("kip-1226").max > Some(4) && late.formula("kip-1226").last == Some(0),
         "{:?}",
-        late.rule("kip-1226")
+        late.formula("kip-1226")
     );
     assert_eq!(
-        (late.groups.writes_failed, late.rule("kip-1226").rises.count),
+        (
+            late.groups.writes_failed,
+            late.formula("kip-1226").rises.count
+        ),
         (0, 0)
     );
     assert!(late.groups.writes_late >= 9, "{:?}", late.groups);
@@ -341,12 +345,12 @@ members = 2
 that = "the old response does not complete the new write"
 of = "share-group workers"
 at = "250ms"
-holds = "start_offset == 0 && true_lag == 1"
+holds = "start_offset == 0 && backlog == 1"
 [[expect]]
 that = "its own response does"
 of = "share-group workers"
 at = "400ms"
-holds = "start_offset == 1 && true_lag == 0"
+holds = "start_offset == 1 && backlog == 0"
 "#;
     let scenario = Scenario::parse(text, "altered.toml").unwrap();
     let profile = scenario.profiles()[0].clone();

@@ -42,7 +42,9 @@ struct Samples {
 
 impl Observer for Samples {
     fn event(&mut self, _: SimTime, event: &Event<'_>) {
-        if let Event::Lag(sample) = event {
+        if let Event::Lag(sample) = event
+            && sample.formula.is_recommended()
+        {
             let LagParts::Share { leader, .. } = sample.parts else {
                 return;
             };
@@ -56,7 +58,7 @@ impl Observer for Samples {
             self.acquired
                 .extend((!acquired.is_empty()).then_some(acquired));
             self.reported.push(sample.reported);
-            self.truth.push(sample.truth);
+            self.truth.push(sample.backlog);
         }
     }
 }

@@ -27,7 +27,7 @@ struct LastSample(i64, u64);
 impl Observer for LastSample {
     fn event(&mut self, _: SimTime, event: &Event<'_>) {
         if let Event::Lag(sample) = event {
-            *self = LastSample(sample.truth, sample.processed);
+            *self = LastSample(sample.backlog, sample.processed);
         }
     }
 }

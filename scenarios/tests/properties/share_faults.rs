@@ -49,7 +49,7 @@ proptest! {
         spec.duration = SimDuration::from_secs(120);
         spec.lag.last_sample = spec.end_of_load();
         let lag = run(&spec).lag;
-        prop_assert_eq!(lag.rule("kip-1226").last, Some(0), "{:?}", lag);
-        prop_assert!(lag.rule("kip-1226").min >= Some(0), "{:?}", lag);
+        prop_assert_eq!(lag.formula("kip-1226").last, Some(0), "{:?}", lag);
+        prop_assert!(lag.formula("kip-1226").min >= Some(0), "{:?}", lag);
     }
 }

@@ -18,6 +18,7 @@ pub mod client;
 pub mod controller;
 pub mod expression;
 mod follower_state;
+pub mod formula;
 mod leader;
 pub mod log;
 mod log_offsets;

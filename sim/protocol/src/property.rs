@@ -236,13 +236,13 @@ properties! {
     }
     Guarantee LagNeverUnderstated {
         name: "never-understated",
-        sentence: "a new lag counts the backlog below its end offset",
+        sentence: "when it is computed, a lag is at least the backlog below its end offset",
         premise: "a lag is reported",
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagNeverOverstated {
         name: "never-overstated",
-        sentence: "only old inputs put a mirror's lag above its backlog",
+        sentence: "a mirror's lag is at most the backlog when its inputs were read",
         premise: "a lag is reported",
         applies: |it| it.has_mirror,
     }
@@ -260,9 +260,9 @@ properties! {
     }
     Guarantee LagReachesZero {
         name: "reaches-zero",
-        sentence: "a mirror's lag becomes 0 when nothing is left to copy",
-        premise: "nothing is left to copy",
-        applies: |it| it.has_mirror,
+        sentence: "the lag becomes 0 when the backlog is gone",
+        premise: "the backlog is gone",
+        applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee CommitsAcknowledged {
         name: "commits-acknowledged",

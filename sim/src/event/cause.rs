@@ -21,6 +21,8 @@ pub enum Cause {
     MovingLogEnd,
     /// A follower joined a new leader's ISR without all committed records (KAFKA-7128).
     JoinedEarly,
+    /// A formula of the user computed the lag.
+    OwnFormula,
     /// A known bug that the profile has.
     Defect(Defect),
     /// It may be a new bug in Kafka, in a custom ISR rule, or in isrlab.
@@ -35,7 +37,7 @@ impl serde::Serialize for Cause {
 
 impl Cause {
     /// The causes that are not a [`Defect`].
-    pub const GENERAL: [Cause; 8] = [
+    pub const GENERAL: [Cause; 9] = [
         Cause::AcksZero,
         Cause::AcksOne,
         Cause::UncleanElection,
@@ -43,6 +45,7 @@ impl Cause {
         Cause::DiskLoss,
         Cause::MovingLogEnd,
         Cause::JoinedEarly,
+        Cause::OwnFormula,
         Cause::Unknown,
     ];
 
@@ -92,6 +95,10 @@ impl Cause {
                 "KAFKA-7128",
                 "A follower joined the ISR of a new leader before it had the records that the former leader committed \
                  (up to 2.0.0).",
+            ),
+            Cause::OwnFormula => (
+                "own-formula",
+                "Your formula for the lag broke a guarantee that the recommended formula keeps.",
             ),
             Cause::Defect(defect) => (defect.name(), defect.description()),
             Cause::Unknown => (

@@ -11,6 +11,7 @@
 mod cause;
 mod change;
 mod evaluation;
+mod lag;
 mod log;
 pub(crate) mod reader;
 mod record;
@@ -24,6 +25,7 @@ pub use change::{
     LeaderChange, LocalRoleChange, Truncation, Unavailability, Unavailable,
 };
 pub use evaluation::{Evaluation, Evaluations};
+pub use lag::{Drained, LagParts, LagSample, QuietRises, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;
 pub use record::{Batch, Evidence, RecordEvent, Removal, Replica, Status};
@@ -35,13 +37,11 @@ pub use state::{AbstractState, Condition};
 use serde::Serialize;
 
 use crate::engine::SimTime;
-use crate::properties::lag::LagReport;
 pub use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::Body;
 pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
-use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
-use crate::protocol::{Offset, PartitionLeader, ProduceError, ReplicaSlot, TimeMs};
+use crate::protocol::{Offset, PartitionLeader, ReplicaSlot, TimeMs};
 pub use crate::spec::Stream;
 use crate::spec::{Node, REPLICAS_MAX};
 
@@ -124,7 +124,7 @@ pub enum Event<'a> {
         /// The age of its last contact.
         silent_ms: TimeMs,
     },
-    /// One rule's lag of a mirror or share group: for each partition, and then their sum if there
+    /// One formula's lag of a mirror or share group: for each partition, and then their sum if there
     /// are several.
     Lag(&'a LagSample<'a>),
     /// A member of a share group has fetched records, which one poll will return.
@@ -298,189 +298,6 @@ pub struct SentMessage<'a> {
     pub to: &'a Node,
     /// The request, the response or the change of the connection.
     pub body: &'a Body,
-}
-
-/// The lag of a mirror or share group at a sampling time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct LagSample<'a> {
-    /// The partition that the mirror or share group reads; `None` for the sum of several.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<PartitionIndex>,
-    /// It is the sum, or about the only partition.
-    #[serde(skip)]
-    pub is_total: bool,
-    /// The mirror's or group's name.
-    pub actor: &'a str,
-    /// The name of the rule that computed the lag: one of a mirror's, or `kip-1226`.
-    pub rule: &'static str,
-    /// The reported lag in records; `None` if it is unknown. A sum omits the unknown ones.
-    pub reported: Option<i64>,
-    /// The true lag in records.
-    pub truth: i64,
-    /// The lowest and the highest lag that a correct rule could report from inputs of the same age.
-    /// Both count the records below the true end offset at the time of the rule's read: those that
-    /// are still unprocessed, and those that were unprocessed at the rule's progress. `None` if the
-    /// rule has read nothing of the current topic.
-    #[serde(skip)]
-    pub truth_since_read: Option<(i64, i64)>,
-    /// The records that the mirror has copied, or that the group's members have accepted or
-    /// rejected, since time 0. A repeated record counts again, and a deleted one does not count.
-    pub processed: u64,
-    /// The age of the end offset that the rule uses, in milliseconds.
-    pub end_age_ms: Option<TimeMs>,
-    /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
-    /// in milliseconds.
-    pub progress_age_ms: Option<TimeMs>,
-    /// Counted since time 0.
-    #[serde(skip)]
-    pub rises: QuietRises,
-    /// The offsets behind the reported lag.
-    #[serde(skip)]
-    pub parts: LagParts<'a>,
-}
-
-/// The times that a partition's reported lag rose although its end offset stayed the same.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct QuietRises {
-    /// It counts every report, also those between two samples.
-    pub count: u64,
-    /// The largest rise, in records.
-    pub max: i64,
-    /// The last reported lag and its end offset.
-    pub(crate) last: Option<LagReport>,
-}
-
-impl QuietRises {
-    /// Adds the next report. Returns its rise, as in [`LagReport::rise_since`].
-    pub(crate) fn add(&mut self, report: LagReport) -> Option<i64> {
-        let rise = report.rise_since(self.last.replace(report)?)?;
-        self.count += u64::from(rise > 0);
-        self.max = self.max.max(rise);
-        Some(rise)
-    }
-
-    pub(crate) fn plus(mut self, other: Self) -> Self {
-        self.count += other.count;
-        self.max = self.max.max(other.max);
-        self
-    }
-}
-
-impl LagSample<'_> {
-    /// Returns the sum of the samples of all partitions of a reader; there must be at least one.
-    pub(crate) fn total(samples: &[Self]) -> Self {
-        let sum = samples[1..].iter().copied().fold(samples[0], Self::plus);
-        LagSample {
-            is_total: true,
-            ..sum
-        }
-    }
-
-    /// Adds the sample of another partition. The ages are the larger ones.
-    pub(crate) fn plus(self, other: Self) -> Self {
-        // No age explains the backlog of a partition that the sum omits.
-        let [a, b] = [self, other].map(|it| match it.reported {
-            Some(lag) => it.truth_since_read.unwrap_or((lag, lag)),
-            None => (it.truth, it.truth),
-        });
-        let reported = self.reported.into_iter().chain(other.reported);
-        LagSample {
-            partition: None,
-            reported: reported.reduce(i64::saturating_add),
-            truth: self.truth + other.truth,
-            truth_since_read: Some((a.0.saturating_add(b.0), a.1.saturating_add(b.1))),
-            processed: self.processed + other.processed,
-            end_age_ms: self.end_age_ms.max(other.end_age_ms),
-            progress_age_ms: self.progress_age_ms.max(other.progress_age_ms),
-            rises: self.rises.plus(other.rises),
-            parts: LagParts::Sum,
-            ..self
-        }
-    }
-
-    /// Compares the reported lag with the true lag, now and when the rule read its inputs.
-    pub fn accuracy(&self) -> Accuracy {
-        // A report about a topic that was recreated since is only old.
-        let (low, high) = self.truth_since_read.unwrap_or((i64::MIN, i64::MAX));
-        match self.reported {
-            None => Accuracy::Unknown,
-            Some(lag) if lag == self.truth => Accuracy::Exact,
-            Some(lag) if lag < low => Accuracy::Wrong(low - lag),
-            Some(lag) if lag > high => Accuracy::Wrong(lag - high),
-            Some(_) => Accuracy::Stale,
-        }
-    }
-}
-
-/// How a reported lag compares with the true lag.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Accuracy {
-    /// It equals the true lag.
-    Exact,
-    /// It differs, but only because its inputs are old.
-    Stale,
-    /// It differs by this many records more than the age of its inputs explains.
-    Wrong(i64),
-    /// The rule has no value.
-    Unknown,
-}
-
-impl Accuracy {
-    /// Returns its name in reports, in lower case.
-    pub fn name(self) -> &'static str {
-        match self {
-            Accuracy::Exact => "exact",
-            Accuracy::Stale => "stale",
-            Accuracy::Wrong(_) => "wrong",
-            Accuracy::Unknown => "unknown",
-        }
-    }
-}
-
-/// The inputs of a lag calculation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LagParts<'a> {
-    /// Several partitions have no common offsets.
-    Sum,
-    /// One lag rule of a mirror.
-    Mirror {
-        /// The end offset that the rule uses. For `last-polled` it is the last polled offset.
-        leo: Option<Offset>,
-        /// The last replicated offset.
-        lro: Option<Offset>,
-        /// The number of unreplicated records below that end offset. `None` if the offset was read
-        /// before the topic was recreated.
-        truth_at_read: Option<i64>,
-        /// The number and the state of the partition's task.
-        task: (u32, TaskState),
-    },
-    /// A share group.
-    Share {
-        /// The share partition on its leader.
-        leader: &'a SharePartition,
-        /// The state that the share coordinator has persisted.
-        persisted: StateSummary,
-        /// The partition's high watermark.
-        high_watermark: Offset,
-        /// The committed records that the partition has lost. New records reuse their offsets.
-        truncated: Offset,
-        /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
-        described: Option<ShareOffset>,
-        /// The start offset at the group's first fetch. Earlier records are not meant for it.
-        first_offset: Offset,
-    },
-}
-
-/// The state of a mirror's Connect task.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum TaskState {
-    /// It polls, waits for its producer, or is stopping in an orderly way.
-    #[default]
-    Running,
-    /// A fault has stopped the task.
-    Stopped,
-    /// The target refused a record. Connect does not restart a failed task.
-    Failed(ProduceError),
 }
 
 /// Ignores every event.

@@ -17,13 +17,13 @@ pub(crate) struct ReaderPartition {
 }
 
 /// One value for each of [`MirrorFormula::ALL`].
-pub(crate) type ByRule<T> = [T; MirrorFormula::ALL.len()];
+pub(crate) type ByFormula<T> = [T; MirrorFormula::ALL.len()];
 
 /// The state of one partition of a mirror.
 #[derive(Clone, Copy)]
 pub(crate) struct MirrorView<'a> {
     pub task: &'a SourceTask,
-    pub meters: &'a ByRule<LagMeter>,
+    pub meters: &'a ByFormula<LagMeter>,
     pub flushed_offset: Option<Offset>,
 }
 
@@ -54,12 +54,12 @@ pub(crate) enum MirrorEvent {
     },
     /// The task has run the callbacks of a batch, or is about to flush.
     MayCommit,
-    /// The rules got the end offset `end`, from a poll or from a request for it.
+    /// The formulas got the end offset `end`, from a poll or from a request for it.
     EndOffsetRead {
         end: Offset,
         is_poll: bool,
-        /// Whether the rule computed a new lag from it.
-        was_used: ByRule<bool>,
+        /// Whether the formula computed a new lag from it.
+        was_used: ByFormula<bool>,
     },
 }
 

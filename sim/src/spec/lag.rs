@@ -3,9 +3,12 @@
 //! A mirror is a source connector of MirrorMaker 2. In a share group, a "write" sends
 //! the state of records from the leader to the share coordinator.
 
+use std::sync::Arc;
+
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::client::OffsetReset;
+use crate::protocol::formula::{Formula, OwnFormula, ReaderKind};
 use crate::protocol::profile::ClientProfile;
 use crate::protocol::share::ShareSettings;
 
@@ -25,9 +28,16 @@ pub struct LagSpec {
     pub mirrors: Vec<MirrorSpec>,
     /// The share groups (KIP-932).
     pub share_groups: Vec<ShareGroupSpec>,
+    /// The user's formulas. Each applies to all readers that it fits.
+    pub own_formulas: Vec<Arc<OwnFormula>>,
 }
 
 impl LagSpec {
+    /// Returns the formulas that compute the lag of each reader of this kind.
+    pub fn formulas(&self, kind: ReaderKind) -> Vec<Formula> {
+        Formula::all(kind, &self.own_formulas)
+    }
+
     /// Returns the indices of a mirror's tasks, counted across all mirrors.
     pub(crate) fn tasks_of(&self, mirror: usize) -> std::ops::Range<usize> {
         let first = (self.mirrors[mirror].producer - self.mirrors[0].producer) as usize;
@@ -88,7 +98,7 @@ pub struct MirrorSpec {
     pub flush_interval: SimDuration,
     /// `replication.record.lag.metric.refresh.interval` of `end-offsets`; above 0.
     pub sample_interval: SimDuration,
-    /// The time to live of the last replicated offset (LRO) under the rule `end-offsets`; `None`
+    /// The time to live of the last replicated offset (LRO) under the formula `end-offsets`; `None`
     /// for no limit.
     pub lro_time_to_live: Option<SimDuration>,
     /// When the source topics are deleted and recreated. Their offsets then restart at 0.

@@ -128,7 +128,7 @@ impl Backlog {
             LagParts::Sum => return,
             LagParts::Mirror { task, .. } => {
                 self.task = task.1;
-                (copied, copied + sample.truth)
+                (copied, copied + sample.backlog)
             }
             LagParts::Share {
                 leader,
@@ -143,7 +143,7 @@ impl Backlog {
             }
         };
         self.cycle = cycle;
-        self.add(at, sample.truth, sample.processed, oldest..end);
+        self.add(at, sample.backlog, sample.processed, oldest..end);
     }
 
     /// Adds a sample of a consumer, which has not read the last `records` of the `committed` ones.

@@ -1,29 +1,20 @@
 //! Statistics of the lags of mirrors and share groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Backlog, Outlook};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Accuracy, LagParts, LagSample, PartitionIndex, QuietRises};
+use crate::event::{Drained, LagParts, LagSample, PartitionIndex, QuietRises};
+use crate::properties::Property;
+use crate::protocol::formula::{Formula, ReaderKind};
 use crate::protocol::share::ShareOffset;
 
-/// The name of the lag rule of share groups.
-pub const SHARE_RULE: &str = "kip-1226";
-
-/// The lags that one rule reported, in records. Accuracy is judged for each partition. The other
-/// values are about the total of a mirror or share group.
+/// The lags that one formula reported, in records. Lags and errors are about the total of a mirror
+/// or share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LagCounts {
-    /// All samples, including those without a report.
-    pub samples: u64,
-    /// Samples in which the rule reported nothing.
+    /// Checks of a partition in which the formula reported nothing.
     pub unknown: u64,
-    /// Samples that differed from the true lag only because their inputs were old.
-    pub(crate) stale: u64,
-    /// Samples that differed by more than that.
-    pub(crate) wrong: u64,
-    /// The largest difference that the age of the inputs does not explain.
-    pub wrong_by_max: i64,
     /// The last reported lag; `None` if it was unknown.
     pub last: Option<i64>,
     /// Whether `last` omits a partition that had a backlog, because its lag was unknown.
@@ -38,6 +29,8 @@ pub struct LagCounts {
     pub above_max: i64,
     /// Those of all partitions.
     pub rises: QuietRises,
+    /// The worst of all partitions.
+    pub drained: Drained,
 }
 
 /// The lags of a run. All values are as of the last check of the lags.
@@ -51,17 +44,21 @@ pub struct LagSummary {
     pub unread: BTreeMap<PartitionIndex, i64>,
     /// Whether a mirror flushed an offset that its version would have failed to flush (KAFKA-12226).
     pub has_failed_flush: bool,
+    /// Each guarantee that a formula of the user violated at any time, with the formula's name.
+    pub own_violations: BTreeSet<(Property, String)>,
 }
 
 /// The backlog and the reported lags of one mirror or share group.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReaderSummary {
-    /// The true backlog of all its partitions, whatever the rules report.
+    /// It decides which formulas apply.
+    pub kind: ReaderKind,
+    /// The true backlog of all its partitions, whatever the formulas report.
     pub backlog: Backlog,
     /// In ascending order.
     pub partitions: Vec<PartitionLag>,
-    /// The name and the counts of each of its lag rules. The first is `proposed-14112` or [`SHARE_RULE`].
-    pub rules: Vec<(&'static str, LagCounts)>,
+    /// The built-in formulas, and then those of the user.
+    pub formulas: Vec<(Formula, LagCounts)>,
 }
 
 /// One partition of a mirror or share group.
@@ -71,7 +68,7 @@ pub struct PartitionLag {
     pub index: PartitionIndex,
     /// The true backlog.
     pub backlog: Backlog,
-    /// The last lag by the reader's first rule; `None` if it was unknown.
+    /// The last lag by the recommended formula; `None` if it was unknown.
     pub reported: Option<i64>,
     /// The group coordinator's last response for a share group.
     pub described: Option<ShareOffset>,
@@ -80,30 +77,51 @@ pub struct PartitionLag {
 }
 
 impl LagSummary {
-    /// Adds one rule's samples of all partitions of a reader. `cycle` is the time that
+    /// Adds one formula's samples of all partitions of a reader. `cycle` is the time that
     /// the reader needs for one poll and its records.
     pub(crate) fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
         let total = LagSample::total(samples);
         let reader = match self.readers.get_mut(total.actor) {
             Some(reader) => reader,
-            None => self.readers.entry(total.actor.into()).or_default(),
+            None => {
+                let kind = match samples[0].parts {
+                    LagParts::Mirror { .. } => ReaderKind::Mirror,
+                    _ => ReaderKind::ShareGroup,
+                };
+                self.readers
+                    .entry(total.actor.into())
+                    .or_insert(ReaderSummary::new(kind))
+            }
         };
-        let rules = &mut reader.rules;
-        let index = rules.iter().take_while(|it| it.0 != total.rule).count();
-        if index == rules.len() {
-            rules.push((total.rule, LagCounts::default()));
+        let formulas = &mut reader.formulas;
+        let index = formulas
+            .iter()
+            .take_while(|it| it.0 != *total.formula)
+            .count();
+        if index == formulas.len() {
+            formulas.push((total.formula.clone(), LagCounts::default()));
         }
-        rules[index].1.record(samples, &total);
-        if index == 0 {
+        formulas[index].1.record(samples, &total);
+        if total.formula.is_recommended() {
             reader.record(at, samples, cycle);
         }
     }
 
-    /// Returns the counts of a lag rule, such as `proposed-14112` or [`SHARE_RULE`], over all readers.
-    pub fn rule(&self, name: &str) -> LagCounts {
+    /// Returns the counts of a formula, such as `proposed-14112`, over all readers.
+    pub fn formula(&self, name: &str) -> LagCounts {
+        self.sum(|it| it.name() == name)
+    }
+
+    /// Returns the counts of all formulas of the user, over all readers.
+    pub(crate) fn own_formulas(&self) -> LagCounts {
+        self.sum(Formula::is_own)
+    }
+
+    fn sum(&self, includes: impl Fn(&Formula) -> bool) -> LagCounts {
         let mut sum = LagCounts::default();
-        let all = self.readers.values().flat_map(|reader| &reader.rules);
-        all.filter(|it| it.0 == name).for_each(|it| sum.add(&it.1));
+        let all = self.readers.values().flat_map(|reader| &reader.formulas);
+        all.filter(|it| includes(&it.0))
+            .for_each(|it| sum.add(&it.1));
         sum
     }
 
@@ -117,6 +135,21 @@ impl LagSummary {
 }
 
 impl ReaderSummary {
+    pub(super) fn new(kind: ReaderKind) -> Self {
+        ReaderSummary {
+            kind,
+            backlog: Backlog::default(),
+            partitions: Vec::new(),
+            formulas: Vec::new(),
+        }
+    }
+
+    /// Returns the counts of the [recommended](Formula::recommended) formula.
+    pub fn recommended(&self) -> LagCounts {
+        let found = self.formulas.iter().find(|it| it.0.is_recommended());
+        found.map(|it| it.1).unwrap_or_default()
+    }
+
     fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
         self.partitions.resize_with(samples.len(), Default::default);
         for (it, sample) in self.partitions.iter_mut().zip(samples) {
@@ -140,7 +173,7 @@ impl ReaderSummary {
 
     /// False for a share group.
     pub fn is_mirror(&self) -> bool {
-        self.rules.iter().all(|it| it.0 != SHARE_RULE)
+        self.kind == ReaderKind::Mirror
     }
 
     /// Predicts the future of the whole backlog. It keeps up only if each partition does.
@@ -188,49 +221,24 @@ impl ShareCounts {
 
 impl LagCounts {
     fn record(&mut self, samples: &[LagSample<'_>], total: &LagSample<'_>) {
-        for sample in samples {
-            match sample.accuracy() {
-                Accuracy::Exact => {}
-                Accuracy::Stale => self.stale += 1,
-                Accuracy::Unknown => self.unknown += 1,
-                Accuracy::Wrong(records) => {
-                    self.wrong += 1;
-                    self.wrong_by_max = self.wrong_by_max.max(records);
-                }
-            }
-        }
+        self.unknown += samples.iter().filter(|it| it.reported.is_none()).count() as u64;
+        self.drained = total.drained;
         self.last = total.reported;
         self.rises = total.rises;
         self.is_partial = samples
             .iter()
-            .any(|it| it.reported.is_none() && it.truth > 0);
-        self.samples += samples.len() as u64;
+            .any(|it| it.reported.is_none() && it.backlog > 0);
     }
 
     fn add(&mut self, other: &LagCounts) {
         self.last = (self.last.into_iter().chain(other.last)).reduce(i64::saturating_add);
         self.rises = self.rises.plus(other.rises);
+        self.drained = self.drained.worse(other.drained);
         self.is_partial |= other.is_partial;
-        self.samples += other.samples;
         self.unknown += other.unknown;
-        self.stale += other.stale;
-        self.wrong += other.wrong;
-        self.wrong_by_max = self.wrong_by_max.max(other.wrong_by_max);
         self.min = self.min.into_iter().chain(other.min).min();
         self.max = self.max.max(other.max);
         self.below_max = self.below_max.max(other.below_max);
         self.above_max = self.above_max.max(other.above_max);
-    }
-
-    /// Returns the name of each [`Accuracy`], and its number of samples.
-    pub fn by_accuracy(&self) -> [(&'static str, u64); 4] {
-        let exact = self.samples - self.stale - self.wrong - self.unknown;
-        [
-            (Accuracy::Exact, exact),
-            (Accuracy::Stale, self.stale),
-            (Accuracy::Wrong(self.wrong_by_max), self.wrong),
-            (Accuracy::Unknown, self.unknown),
-        ]
-        .map(|(accuracy, samples)| (accuracy.name(), samples))
     }
 }

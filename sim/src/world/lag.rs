@@ -6,7 +6,7 @@ use crate::engine::SimDuration;
 use crate::event::{LagSample, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::{Monitor, Readers};
-use crate::protocol::mirror::MirrorFormula;
+use crate::protocol::formula::ReaderKind;
 
 /// Borrows the fields of [`Readers`], so that the monitor stays mutable.
 macro_rules! readers {
@@ -94,7 +94,7 @@ impl Cluster {
         }
     }
 
-    /// Calls `report` for each rule of each reader, with a sample of each of its partitions and the
+    /// Calls `report` for each formula of each reader, with a sample of each of its partitions and the
     /// time that it needs for one poll and its records.
     fn read_lags(
         &mut self,
@@ -104,22 +104,26 @@ impl Cluster {
         for task in 0..self.mirrors.len() {
             self.mirror(task, observer, MirrorTask::take_empty_polls);
         }
+        let share_formulas = self.spec.lag.formulas(ReaderKind::ShareGroup);
+        let mirror_formulas = self.spec.lag.formulas(ReaderKind::Mirror);
         let (now, view, mut samples) = (self.now(), view!(self), Vec::new());
         let monitor = &mut self.environment.monitor;
         for (reader, spec) in self.spec.lag.share_groups.iter().enumerate() {
             let group = &self.share_groups[reader];
-            for (index, record) in monitor.share_group(reader).iter().enumerate() {
-                samples.push(record.sample(view, &spec.name, group.view(index), now));
+            for formula in share_formulas.iter().enumerate() {
+                for (index, record) in monitor.share_group(reader).iter().enumerate() {
+                    samples.push(record.sample(view, &spec.name, group.view(index), formula, now));
+                }
+                report(monitor, &samples, group.cycle(now), observer);
+                samples.clear();
             }
-            report(monitor, &samples, group.cycle(now), observer);
-            samples.clear();
         }
         for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
             let tasks = &self.mirrors[self.spec.lag.tasks_of(reader)];
-            for rule in 0..MirrorFormula::ALL.len() {
+            for formula in mirror_formulas.iter().enumerate() {
                 for (index, record) in monitor.mirror(reader).iter().enumerate() {
                     let state = MirrorTask::sample(tasks, index);
-                    samples.push(record.sample(view, &spec.name, state, rule, now));
+                    samples.push(record.sample(view, &spec.name, state, formula, now));
                 }
                 report(monitor, &samples, tasks[0].cycle, observer);
                 samples.clear();

@@ -36,6 +36,7 @@ impl Cluster {
             group.add_counts(&mut summary.lag.groups);
         }
         summary.lag.has_failed_flush = self.mirrors.iter().any(|it| it.has_failed_flush(now));
+        summary.lag.own_violations = self.environment.monitor.own_formula_violations();
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();

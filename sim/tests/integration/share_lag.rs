@@ -1,5 +1,6 @@
 //! The lag of a share partition, with expected values that were calculated by hand.
 
+use isrlab_sim::properties::lag::ReaderProgress;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects,
@@ -375,7 +376,7 @@ fn offsets_without_records_are_archived() {
     assert_eq!(harness.offsets(), (0, 15, 5));
     harness.acknowledge(0, 4, ACCEPT);
     assert_eq!(harness.offsets(), (10, 15, 0));
-    assert_eq!(harness.partition.undelivered_in(0..15), 5);
+    assert_eq!(harness.partition.backlog_in(0..15), 5);
 }
 
 /// The start offset does not pass a record whose write is in flight. The count includes only
@@ -402,7 +403,7 @@ fn a_write_in_flight_holds_the_start_offset() {
         .unwrap();
     moved.partition.log_start_moved(3);
     assert_eq!(moved.offsets(), (3, 5, 2));
-    assert_eq!(moved.partition.undelivered_in(0..5), 2, "not lasting yet");
+    assert_eq!(moved.partition.backlog_in(0..5), 2, "not lasting yet");
     moved.persist(write);
     assert_eq!(moved.offsets(), (5, 5, 0));
 }

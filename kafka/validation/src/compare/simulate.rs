@@ -148,8 +148,10 @@ impl Observer for Collector {
                 self.events
                     .push((at_ms, recording::RecordedEvent::Replicas { partition, to }));
             }
+            // Kafka reports the lag of a share group by only one formula.
+            Event::Lag(sample) if self.mirror.is_none() && !sample.formula.is_recommended() => {}
             Event::Lag(sample) if self.has_wide_reader => {
-                let lag = self.mirror.map(|_| sample.truth).or(sample.reported);
+                let lag = self.mirror.map(|_| sample.backlog).or(sample.reported);
                 if let Some((partition, lag)) = sample.partition.zip(lag) {
                     let processed = sample.processed as i64;
                     measured
@@ -164,7 +166,7 @@ impl Observer for Collector {
                 } = sample.parts
                 {
                     measured.start_offsets.push(described.start_offset);
-                } else if sample.rule != MirrorFormula::Flushed.name() {
+                } else if sample.formula.name() != MirrorFormula::Flushed.name() {
                     return;
                 }
                 measured.lags.extend(sample.reported);

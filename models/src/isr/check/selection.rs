@@ -52,6 +52,12 @@ fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError
     } else {
         vec![Profile::of_isr(EqualLeo)]
     };
+    if let Some(formula) = definitions.formulas.first() {
+        return Err(CheckError::Invalid(format!(
+            "--rule: {} is a formula for a lag, not an ISR rule; check it with mirror-lag or share-lag",
+            formula.text
+        )));
+    }
     let names_a_rule = names.iter().any(|it| it.parse::<Profile>().is_err());
     let mut with_rules = Vec::new();
     for (index, (table, own)) in definitions.rules.iter().enumerate() {

@@ -2,7 +2,7 @@
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::Property;
-use isrlab_sim::properties::lag::{LagReport, MirrorProgress};
+use isrlab_sim::properties::lag::{LagReport, ReaderProgress};
 
 use super::MirrorLag;
 use crate::lag_summary::{MONOTONE, RISE_IS_REAL};

@@ -55,7 +55,7 @@ fn row(
 ) -> (Rank, [Cell; 8]) {
     let (backlog, outlook, reported) = match partition {
         Some(it) => (&it.backlog, it.backlog.outlook(), it.reported),
-        None => (&reader.backlog, total, reader.rules[0].1.last),
+        None => (&reader.backlog, total, reader.recommended().last),
     };
     // Partitions that take turns get faster when others are done.
     let outlook = match (outlook, total) {
@@ -125,7 +125,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     });
     blocks.extend(details.notes(|run| {
         let mut readers = run.end_of_load().lag.readers.values();
-        let rules = readers.clone().map(|it| it.rules[0].0).unique().join(" or ");
+        let rules = readers.clone().map(|it| it.formulas[1].0.name()).unique().join(" or ");
         let mut notes = Vec::from_iter((!rules.is_empty()).then(|| format!("the reported lag follows the rule {rules}")));
         if readers.clone().any(|it| it.is_mirror()) {
             notes.push("only corrected-14112 promises never-negative, never-overstated and reaches-zero".into());
@@ -158,16 +158,16 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
 }
 
 /// Returns each rule with its counts over all readers.
-fn rules(run: &RunDetails) -> impl Iterator<Item = (&'static str, LagCounts)> {
+fn rules(run: &RunDetails) -> impl Iterator<Item = (&str, LagCounts)> {
     let all = run
         .end_of_load()
         .lag
         .readers
         .values()
-        .flat_map(|it| &it.rules);
-    let names = all.map(|it| it.0).unique();
+        .flat_map(|it| &it.formulas);
+    let names = all.map(|it| it.0.name()).unique();
     let names = names.sorted_by_key(|&name| name != MirrorFormula::Flushed.name());
-    names.map(|name| (name, run.end_of_load().lag.rule(name)))
+    names.map(|name| (name, run.end_of_load().lag.formula(name)))
 }
 
 /// Says which reported lags rose while nothing was produced, and which never did.
@@ -193,47 +193,23 @@ fn rises(run: &RunDetails) -> Vec<String> {
 
 /// Tabulates how often and how far each rule was off, over all readers.
 pub(crate) fn accuracy(details: &Details) -> Vec<Block> {
-    let [exact, stale, wrong, unknown] = LagCounts::default().by_accuracy().map(|(title, _)| title);
     let titles = [
         "lag rule",
         "last reported",
-        exact,
-        stale,
-        wrong,
-        unknown,
         "too low by up to",
         "too high by up to",
-        "wrong by up to",
     ];
     let mut blocks = details.table(titles, |run| {
         let rows = rules(run).map(|(name, sum)| {
             let last = sum.last.map_or("unknown".into(), Cell::count);
-            let share = |(_, samples)| {
-                Cell::number(
-                    Some(samples as f64 / sum.samples.max(1) as f64),
-                    human::share,
-                )
-            };
-            let [exact, stale, wrong, unknown] = sum.by_accuracy().map(share);
-            let [low, high, by] = [sum.below_max, sum.above_max, sum.wrong_by_max]
+            let [low, high] = [sum.below_max, sum.above_max]
                 .map(|records| Cell::number(sum.max.map(|_| records as f64), count));
-            [
-                name.into(),
-                last,
-                exact,
-                stale,
-                wrong,
-                unknown,
-                low,
-                high,
-                by,
-            ]
+            [name.into(), last, low, high]
         });
         rows.collect()
     });
     if !blocks[0].is_empty() {
         blocks.extend(details.notes(rises));
-        blocks.push(Block::note("A stale lag differs only because its inputs are old. Too low and too high include stale lags, and are about a reader's total. The percentages and wrong by are about single partitions."));
         let has_mirrors = details
             .runs
             .iter()

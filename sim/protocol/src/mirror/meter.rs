@@ -1,35 +1,7 @@
-//! The rules for the replication offset lag.
-//!
-//! LEO is the log end offset of the source. LRO is the last replicated source offset.
+//! Computes a mirror's `replication-offset-lag`. LRO is the last replicated source offset.
 
+use crate::formula::{LagInputs, MirrorFormula, OwnFormula};
 use crate::{Offset, TimeMs};
-
-named_enum! {
-    /// A formula for the replication offset lag, in the order of the reports.
-    pub enum MirrorFormula: "lag rule" {
-        /// The text of KAFKA-14112: LEO − LRO, with the LEO from the latest poll.
-        Proposed14112 = "proposed-14112",
-        /// LEO − LRO − 1, because the LEO is exclusive. Unknown if either offset is unknown, or if
-        /// they are inconsistent.
-        Corrected14112 = "corrected-14112",
-        /// The LEO is the offset after the last polled record. An unknown LRO counts as 0. If the
-        /// result is negative, the previous lag stays.
-        LastPolled = "last-polled",
-        /// KIP-971: a timer samples the end offsets, and the LRO expires after its time to live.
-        EndOffsets = "end-offsets",
-        /// The source's end offset minus the offset that Connect has flushed. It is the only rule
-        /// that works on released Kafka. Connect stores the offset of the last record
-        /// (`MirrorUtils.wrapOffset`), so the result is 1 when everything is copied and flushed.
-        Flushed = "flushed",
-    }
-}
-
-impl MirrorFormula {
-    /// Whether the rule requests the end offset itself. The others take it from the task's polls.
-    pub fn is_sampled(self) -> bool {
-        matches!(self, MirrorFormula::EndOffsets | MirrorFormula::Flushed)
-    }
-}
 
 /// An offset and the time at which it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -51,10 +23,26 @@ pub struct MeterState {
     pub reported: Option<i64>,
 }
 
+impl MeterState {
+    /// Returns the lag by a user's formula, from the state of `corrected-14112` right after a poll.
+    /// It is unknown if that lag is: without an LRO, or with the LRO of an earlier topic.
+    pub fn lag_by(&self, formula: &OwnFormula) -> Option<i64> {
+        self.reported.and_then(|_| formula.evaluate(self.inputs()))
+    }
+
+    fn inputs(&self) -> LagInputs {
+        LagInputs {
+            end_offset: self.leo.map(|it| it.offset),
+            lro: self.lro.map(|it| it.offset),
+            ..LagInputs::default()
+        }
+    }
+}
+
 /// Computes the lag by one [`MirrorFormula`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LagMeter {
-    rule: MirrorFormula,
+    formula: MirrorFormula,
     /// The time after which `end-offsets` drops an LRO; `None` for never (−1 in Kafka).
     lro_time_to_live: Option<TimeMs>,
     state: MeterState,
@@ -62,26 +50,26 @@ pub struct LagMeter {
 
 impl LagMeter {
     /// Returns a meter without readings. Only `end-offsets` uses `lro_time_to_live`.
-    pub fn new(rule: MirrorFormula, lro_time_to_live: Option<TimeMs>) -> LagMeter {
-        Self::restored(rule, lro_time_to_live, MeterState::default())
+    pub fn new(formula: MirrorFormula, lro_time_to_live: Option<TimeMs>) -> LagMeter {
+        Self::restored(formula, lro_time_to_live, MeterState::default())
     }
 
     /// Returns a meter with the given state. The model checker uses this.
     pub fn restored(
-        rule: MirrorFormula,
+        formula: MirrorFormula,
         lro_time_to_live: Option<TimeMs>,
         state: MeterState,
     ) -> LagMeter {
         LagMeter {
-            rule,
+            formula,
             lro_time_to_live,
             state,
         }
     }
 
     /// Returns the formula that it applies.
-    pub fn rule(&self) -> MirrorFormula {
-        self.rule
+    pub fn formula(&self) -> MirrorFormula {
+        self.formula
     }
 
     /// Returns its latest readings, and the lag that it reports.
@@ -89,10 +77,20 @@ impl LagMeter {
         &self.state
     }
 
+    /// Returns its latest readings as the inputs of its formula.
+    pub fn inputs(&self) -> LagInputs {
+        let mut inputs = self.state.inputs();
+        // It stores the offset of the last record, which is one below the end.
+        if self.formula == MirrorFormula::LastPolled {
+            inputs.end_offset = inputs.end_offset.map(|last| last + 1);
+        }
+        inputs
+    }
+
     /// Resets the meter when the task starts. `stored` is the offset in the offset store.
     pub fn task_started(&mut self, stored: Option<Offset>, now: TimeMs) {
-        // This rule is computed outside of the task.
-        if self.rule == MirrorFormula::Flushed {
+        // This formula is computed outside of the task.
+        if self.formula == MirrorFormula::Flushed {
             return;
         }
         let lro = stored.map(|offset| Reading { offset, at: now });
@@ -103,9 +101,9 @@ impl LagMeter {
     }
 
     /// Records a poll. `log_end` is the end offset in the fetch response. `records` has the first
-    /// and the last polled offset, if any. Returns whether the rule uses this end offset.
+    /// and the last polled offset, if any. Returns whether the formula uses this end offset.
     pub fn polled(&mut self, log_end: Reading, records: Option<(Offset, Offset)>) -> bool {
-        match self.rule {
+        match self.formula {
             MirrorFormula::Proposed14112 => self.update_lag(log_end),
             MirrorFormula::Corrected14112 => {
                 // A replicated offset was polled again, so the topic was recreated.
@@ -130,25 +128,25 @@ impl LagMeter {
 
     /// Records that the target has acknowledged the record at this source offset.
     pub fn replicated(&mut self, offset: Offset, now: TimeMs) {
-        if self.rule != MirrorFormula::Flushed {
+        if self.formula != MirrorFormula::Flushed {
             self.state.lro = Some(Reading { offset, at: now });
         }
     }
 
     /// Records that the task has flushed its offset to the offset store.
     pub fn flushed(&mut self, stored: Option<Offset>, now: TimeMs) {
-        if self.rule == MirrorFormula::Flushed {
+        if self.formula == MirrorFormula::Flushed {
             self.state.lro = stored.map(|offset| Reading { offset, at: now });
         }
     }
 
-    /// Records a periodic sample of the end offset. Returns whether the rule uses it.
+    /// Records a periodic sample of the end offset. Returns whether the formula uses it.
     pub fn sampled(&mut self, log_end: Reading, now: TimeMs) -> bool {
-        if !self.rule.is_sampled() {
+        if !self.formula.is_sampled() {
             return false;
         }
         if let (Some(lro), Some(limit)) = (self.state.lro, self.lro_time_to_live)
-            && self.rule == MirrorFormula::EndOffsets
+            && self.formula == MirrorFormula::EndOffsets
             && now - lro.at > limit
         {
             self.state.lro = None;
@@ -161,7 +159,7 @@ impl LagMeter {
     fn update_lag(&mut self, leo: Reading) {
         self.state.leo = Some(leo);
         let lro = self.state.lro.map(|lro| lro.offset);
-        self.state.reported = match self.rule {
+        self.state.reported = match self.formula {
             MirrorFormula::Proposed14112 | MirrorFormula::Flushed => {
                 lro.map(|lro| leo.offset - lro)
             }
@@ -192,9 +190,10 @@ mod tests {
         }
     }
 
-    /// Runs `act` on one meter per rule. Returns the lags in the order of `MirrorFormula::ALL`.
+    /// Runs `act` on one meter per formula. Returns the lags in the order of `MirrorFormula::ALL`.
     fn all(stored: Option<Offset>, act: impl Fn(&mut LagMeter)) -> Vec<Option<i64>> {
-        let mut meters = MirrorFormula::ALL.map(|rule| LagMeter::new(rule, Some(TimeMs(1000))));
+        let mut meters =
+            MirrorFormula::ALL.map(|formula| LagMeter::new(formula, Some(TimeMs(1000))));
         for meter in &mut meters {
             meter.task_started(stored, TimeMs(0));
             act(meter);
@@ -204,8 +203,8 @@ mod tests {
 
     #[test]
     fn names_round_trip() {
-        for rule in MirrorFormula::ALL {
-            assert_eq!(rule.name().parse(), Ok(rule));
+        for formula in MirrorFormula::ALL {
+            assert_eq!(formula.name().parse(), Ok(formula));
         }
         assert!(
             "lag"

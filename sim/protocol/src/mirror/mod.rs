@@ -1,12 +1,14 @@
-//! MirrorMaker 2's source task, and the rules for its replication offset lag (KAFKA-14112).
+//! MirrorMaker 2's source task, and the formulas for its replication offset lag (KAFKA-14112).
 //!
 //! [`SourceTask`] tracks polled, in-flight and committable offsets. A [`LagMeter`] computes the lag
-//! by one rule from the same polls and acknowledgements.
+//! by one formula from the same polls and acknowledgements.
 //!
 //! LEO is the log end offset of the source. LRO is the last replicated source offset.
 
 mod meter;
 mod task;
 
-pub use meter::{LagMeter, MeterState, MirrorFormula, Reading};
+pub use meter::{LagMeter, MeterState, Reading};
+
+pub use crate::formula::MirrorFormula;
 pub use task::SourceTask;

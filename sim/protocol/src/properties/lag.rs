@@ -1,26 +1,43 @@
 //! The backlog of mirrors and share groups, and the properties of their reported lag.
 //!
-//! Lags and backlogs are numbers of records. A lag is compared with the backlog below the end
-//! offset that it was computed from, because it cannot count later records.
+//! Runs and models share these definitions. A *reader* is a mirror or a share group. Lags and
+//! backlogs are numbers of records.
+//!
+//! The [error](ERROR) of a lag includes the records that arrived since it was computed. The
+//! guarantees exclude them: they compare a new lag with the backlog below its own end offset.
 
 use std::ops::Range;
 
 use crate::Offset;
+use crate::share::SharePartition;
 
-/// The true progress of a mirror on one partition. Offsets are the source's.
-pub trait MirrorProgress {
-    /// Counts the offsets that hold a record. An empty or reversed range has none.
-    fn records(&self, offsets: Range<Offset>) -> i64;
+/// Defines [`ReaderProgress::backlog_in`] for reports.
+pub const BACKLOG: &str =
+    "The backlog is the number of records left to process, or to process again.";
+/// Defines [`LagReport::rise_since`] for reports.
+pub const MONOTONE: &str = "A lag is monotone if it never rises without new records.";
+/// Defines the error of a lag for reports.
+pub const ERROR: &str = "The error is the reported lag minus the backlog at the same moment.";
 
-    /// Returns the disjoint ranges that the target has acknowledged, and that the task will not
-    /// send again. A restart removes those after the flushed offset.
-    fn copied(&self) -> impl Iterator<Item = Range<Offset>>;
+/// The true progress of a reader on one partition. For a mirror, offsets are the source's.
+pub trait ReaderProgress {
+    /// Counts the offsets that hold a record; by default all do. A reversed range has none.
+    fn records(&self, offsets: Range<Offset>) -> i64 {
+        (offsets.end - offsets.start).max(0)
+    }
 
-    /// Counts the records at `offsets` that the task has to copy, or to copy again.
+    /// Returns the disjoint ranges that the reader will not process again.
+    ///
+    /// A mirror has finished the records that the target has acknowledged, until a restart puts
+    /// back those after the flushed offset. A share group has finished the records below its start
+    /// offset and the acknowledged or archived ones, until an offset reset puts them back.
+    fn finished(&self) -> impl Iterator<Item = Range<Offset>>;
+
+    /// Counts the records at `offsets` that the reader has to process, or to process again.
     fn backlog_in(&self, offsets: Range<Offset>) -> i64 {
         let overlap = |it: Range<Offset>| it.start.max(offsets.start)..it.end.min(offsets.end);
-        let copied: i64 = self.copied().map(|it| self.records(overlap(it))).sum();
-        self.records(offsets) - copied
+        let finished: i64 = self.finished().map(|it| self.records(overlap(it))).sum();
+        self.records(offsets) - finished
     }
 
     /// Whether the target has acknowledged every record up to and including `offset`. A restarted
@@ -34,10 +51,10 @@ pub trait MirrorProgress {
         report.lag.max(0) < self.backlog_in(0..report.end)
     }
 
-    /// Returns the highest lag that the age of its inputs explains, at the time when a rule
+    /// Returns the highest lag that the age of its inputs explains, at the time when a formula
     /// computes it from the end offset `end`.
     ///
-    /// A rule that gets every callback has current inputs, so this is the backlog. A rule that
+    /// A formula that gets every callback has current inputs, so this is the backlog. A formula that
     /// reads the offset `flushed` may also count the records that were copied since that flush.
     fn explained_lag(&self, end: Offset, flushed: Option<Offset>) -> i64 {
         let known_end = flushed.map_or(end, |offset| end.min(offset + 1));
@@ -45,12 +62,21 @@ pub trait MirrorProgress {
     }
 }
 
+impl ReaderProgress for SharePartition {
+    fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
+        let start = self.start_offset();
+        let settled = self.runs().filter(|(_, record)| record.is_settled());
+        std::iter::once(0..start)
+            .chain(settled.map(move |(run, _)| run.first.max(start)..run.last + 1))
+    }
+}
+
 /// A reported lag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LagReport {
-    /// In records. Some rules can make it negative.
+    /// In records. Some formulas can make it negative.
     pub lag: i64,
-    /// The log's end offset when the rule read it.
+    /// The log's end offset when the formula read it.
     pub end: Offset,
 }
 
@@ -71,12 +97,8 @@ mod tests {
     /// The records 0 to 2 and 5 are acknowledged.
     struct Reordered;
 
-    impl MirrorProgress for Reordered {
-        fn records(&self, offsets: Range<Offset>) -> i64 {
-            offsets.count() as i64
-        }
-
-        fn copied(&self) -> impl Iterator<Item = Range<Offset>> {
+    impl ReaderProgress for Reordered {
+        fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
             [0..3, 5..6].into_iter()
         }
     }

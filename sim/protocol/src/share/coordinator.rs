@@ -5,6 +5,7 @@
 
 use super::persister::{PersisterError, StateSummary, UNINITIALIZED_OFFSET, UNKNOWN_COUNT};
 use crate::Offset;
+use crate::formula::{LagInputs, ShareFormula};
 
 /// The lag if it is unknown.
 pub const UNKNOWN_LAG: i64 = -1;
@@ -47,11 +48,19 @@ pub fn share_offset(
 /// Returns end offset − start offset − delivery complete count (KIP-1226), or [`UNKNOWN_LAG`]. An
 /// end offset older than the summary can make it negative.
 pub fn lag_of(summary: &StateSummary, end_offset: Offset) -> i64 {
-    let is_initialized = summary.start_offset != UNINITIALIZED_OFFSET
-        && summary.delivery_complete_count != UNKNOWN_COUNT;
-    if is_initialized {
-        end_offset - summary.start_offset - summary.delivery_complete_count
-    } else {
-        UNKNOWN_LAG
+    let lag = ShareFormula::Kip1226.evaluate(LagInputs::of_share(summary, end_offset));
+    lag.unwrap_or(UNKNOWN_LAG)
+}
+
+impl LagInputs {
+    /// Returns the inputs that the group coordinator has after its two reads.
+    pub fn of_share(summary: &StateSummary, end_offset: Offset) -> Self {
+        let (start, count) = (summary.start_offset, summary.delivery_complete_count);
+        LagInputs {
+            end_offset: Some(end_offset),
+            lro: None,
+            start_offset: (start != UNINITIALIZED_OFFSET).then_some(start),
+            delivery_complete_count: (count != UNKNOWN_COUNT).then_some(count),
+        }
     }
 }

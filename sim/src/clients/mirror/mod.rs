@@ -268,7 +268,7 @@ impl MirrorTask {
         }
     }
 
-    /// Passes the latest polls to the lag rules, for [`Self::sample`]. This does not change the run.
+    /// Passes the latest polls to the formulas, for [`Self::sample`]. This does not change the run.
     pub(crate) fn take_empty_polls(&mut self, clients: &mut MirrorClients<'_>) {
         self.partitions
             .iter_mut()

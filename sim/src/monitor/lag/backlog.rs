@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::properties::lag::MirrorProgress;
+use crate::properties::lag::ReaderProgress;
 use crate::protocol::Offset;
 use crate::spec::{Gaps, MirrorSpec};
 
@@ -50,12 +50,12 @@ impl Backlog {
     }
 }
 
-impl MirrorProgress for Backlog {
+impl ReaderProgress for Backlog {
     fn records(&self, offsets: Range<Offset>) -> i64 {
         self.gaps.records_in(offsets)
     }
 
-    fn copied(&self) -> impl Iterator<Item = Range<Offset>> {
+    fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
         self.copied.iter().cloned()
     }
 }

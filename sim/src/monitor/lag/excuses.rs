@@ -82,6 +82,14 @@ impl Excuses {
         }
     }
 
+    /// Counts the resets that raised the backlog before the summary was last read.
+    pub(super) fn rewinds(&self) -> u64 {
+        self.epochs[..=self.read]
+            .iter()
+            .filter(|it| it.is_rewind)
+            .count() as u64
+    }
+
     /// Returns why the latest lag need not have a property; `None` if it must.
     pub(super) fn of(&self, property: Property) -> Option<&'static str> {
         let behind =
@@ -93,7 +101,7 @@ impl Excuses {
         match property {
             LagNeverNegative => behind,
             LagNeverUnderstated => behind.or(since_read),
-            LagExact => behind.or(since_read).or(deleted),
+            LagExact | LagReachesZero => behind.or(since_read).or(deleted),
             LagMonotone => excuse_within(&self.epochs[self.reported[0]..=self.read]),
             _ => None,
         }

@@ -1,7 +1,7 @@
 //! The extremes of the backlog and of the reported lags of one mirror or share group.
 
+use super::reports::Reports;
 use crate::engine::SimTime;
-use crate::event::reader::ByRule;
 use crate::summary::{LagCounts, ReaderSummary};
 
 /// A number of records, and its highest value so far.
@@ -11,7 +11,7 @@ struct Gauge {
     max: i64,
 }
 
-/// The lag that one rule reports for all partitions.
+/// The lag that one formula reports for all partitions.
 #[derive(Clone, Copy, Debug, Default)]
 struct Reported {
     /// The sum over the partitions that have a report, and their number.
@@ -36,20 +36,20 @@ impl Reported {
     }
 }
 
-/// A share group has only the first rule.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Extremes {
     /// The backlog and the reported lags of each partition.
-    partitions: Vec<(Gauge, ByRule<Option<i64>>)>,
+    partitions: Vec<(Gauge, Vec<Option<i64>>)>,
     backlog: Gauge,
-    reported: ByRule<Reported>,
+    reported: Vec<Reported>,
     changed_at: SimTime,
 }
 
 impl Extremes {
-    pub(super) fn new(partitions: usize) -> Self {
+    pub(super) fn new(partitions: usize, formulas: usize) -> Self {
         Extremes {
-            partitions: vec![Default::default(); partitions],
+            partitions: vec![(Gauge::default(), vec![None; formulas]); partitions],
+            reported: vec![Reported::default(); formulas],
             ..Extremes::default()
         }
     }
@@ -57,8 +57,8 @@ impl Extremes {
     /// Counts the current reports before a change, unless they lasted no time. Nobody could read those.
     fn advance(&mut self, now: SimTime) {
         if std::mem::replace(&mut self.changed_at, now) < now {
-            for rule in &mut self.reported {
-                rule.earlier = rule.extremes(self.backlog.value);
+            for formula in &mut self.reported {
+                formula.earlier = formula.extremes(self.backlog.value);
             }
         }
     }
@@ -73,20 +73,16 @@ impl Extremes {
         }
     }
 
-    pub(super) fn set_reported(
-        &mut self,
-        partition: usize,
-        rule: usize,
-        lag: Option<i64>,
-        now: SimTime,
-    ) {
-        let old = std::mem::replace(&mut self.partitions[partition].1[rule], lag);
-        if old != lag {
-            self.advance(now);
-            let total = &mut self.reported[rule];
-            total.sum += i128::from(lag.unwrap_or(0)) - i128::from(old.unwrap_or(0));
-            total.partitions += usize::from(lag.is_some());
-            total.partitions -= usize::from(old.is_some());
+    pub(super) fn set_reported(&mut self, partition: usize, reports: &[Reports], now: SimTime) {
+        for (formula, &Reports { lag, .. }) in reports.iter().enumerate() {
+            let old = std::mem::replace(&mut self.partitions[partition].1[formula], lag);
+            if old != lag {
+                self.advance(now);
+                let total = &mut self.reported[formula];
+                total.sum += i128::from(lag.unwrap_or(0)) - i128::from(old.unwrap_or(0));
+                total.partitions += usize::from(lag.is_some());
+                total.partitions -= usize::from(old.is_some());
+            }
         }
     }
 
@@ -95,8 +91,8 @@ impl Extremes {
         for (partition, (gauge, _)) in reader.partitions.iter_mut().zip(&self.partitions) {
             partition.backlog.records_max = gauge.max;
         }
-        for ((_, counts), rule) in reader.rules.iter_mut().zip(&self.reported) {
-            let extremes = rule.extremes(self.backlog.value);
+        for ((_, counts), formula) in reader.formulas.iter_mut().zip(&self.reported) {
+            let extremes = formula.extremes(self.backlog.value);
             (counts.min, counts.max) = (extremes.min, extremes.max);
             (counts.below_max, counts.above_max) = (extremes.below_max, extremes.above_max);
         }

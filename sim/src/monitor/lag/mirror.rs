@@ -1,17 +1,18 @@
 //! The true backlog of a mirror's partition, the guarantees of `isrlab check mirror-lag`, and the
-//! conditions in which a rule does not keep them.
+//! conditions in which a formula does not keep them.
 
 use std::ops::Range;
 
 use super::Judge;
 use super::backlog::Backlog;
+use super::reports::Reports;
 use crate::engine::SimTime;
-use crate::event::reader::{ByRule, MirrorEvent, MirrorSample, MirrorView};
-use crate::event::{LagParts, LagSample, QuietRises};
+use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView};
+use crate::event::{LagParts, LagSample};
 use crate::properties::Property::*;
-use crate::properties::lag::{LagReport, MirrorProgress};
+use crate::properties::lag::{LagReport, ReaderProgress};
 use crate::protocol::controller::PartitionIndex;
-use crate::protocol::mirror::MirrorFormula;
+use crate::protocol::formula::{Formula, MirrorFormula};
 use crate::protocol::{Offset, TimeMs};
 use crate::spec::MirrorSpec;
 use crate::view::View;
@@ -33,31 +34,20 @@ impl Conditions {
             .then_some("not promised for a mirror after replaced records")
     }
 
-    /// Returns why the LRO of a rule may not be the last of the copied records.
-    fn wrong_lro(self, rule: MirrorFormula) -> Option<&'static str> {
-        let is_reordered = self.has_reordered && rule != MirrorFormula::Flushed;
+    /// Returns why the LRO of a formula may not be the last of the copied records.
+    fn wrong_lro(self, formula: MirrorFormula) -> Option<&'static str> {
+        let is_reordered = self.has_reordered && formula != MirrorFormula::Flushed;
         self.replaced()
             .or(is_reordered.then_some("not promised for a mirror after reordered callbacks"))
     }
 }
 
-/// The reports of one lag rule so far.
-#[derive(Clone, Copy, Debug, Default)]
-struct Reports {
-    /// `None` until the rule reads an end offset, and again after the task restarts or the source
-    /// topic is recreated.
-    inputs: Option<Inputs>,
-    rises: QuietRises,
-    /// The task has started, and cleared the rule's state, since the rule last reported a lag.
-    has_restarted: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Inputs {
-    /// The source's true end offset when the rule read one.
-    log_end: Offset,
-    /// The highest lag that the age of its inputs explained at that time.
-    explained: i64,
+/// Returns the built-in formula whose meter reads the inputs of `formula`.
+fn meter_of(formula: &Formula) -> MirrorFormula {
+    match formula {
+        Formula::Mirror(built_in) => *built_in,
+        _ => MirrorFormula::Corrected14112,
+    }
 }
 
 /// The monitor's state of one partition of a mirror.
@@ -67,17 +57,27 @@ pub(crate) struct MirrorRecord {
     /// The offset of the simulated log that is offset 0 of the source.
     base: Offset,
     backlog: Backlog,
+    /// The times that copied records returned to the backlog.
+    setbacks: u64,
     /// The number of records that the target has acknowledged, with repeated ones.
     acknowledged: u64,
     /// The last offset that the callbacks of the current batch have acknowledged in order.
     passed: Option<Offset>,
-    reports: ByRule<Reports>,
+    /// One for each formula.
+    pub(super) reports: Vec<Reports>,
+    /// The task has started, and cleared the meter, since the meter last reported a lag.
+    has_restarted: ByFormula<bool>,
     conditions: Conditions,
 }
 
 impl MirrorRecord {
     /// The mirror starts at the offset `first`, and never copies the records before it.
-    pub(super) fn new(spec: &MirrorSpec, source: PartitionIndex, first: Offset) -> Self {
+    pub(super) fn new(
+        spec: &MirrorSpec,
+        source: PartitionIndex,
+        first: Offset,
+        formulas: &[Formula],
+    ) -> Self {
         let mut backlog = Backlog::new(spec);
         if first > 0 {
             backlog.remove(0..first);
@@ -86,9 +86,11 @@ impl MirrorRecord {
             source,
             base: 0,
             backlog,
+            setbacks: 0,
             acknowledged: 0,
             passed: None,
-            reports: Default::default(),
+            reports: formulas.iter().cloned().map(Reports::new).collect(),
+            has_restarted: Default::default(),
             conditions: Conditions::default(),
         }
     }
@@ -113,23 +115,23 @@ impl MirrorRecord {
     ) {
         match event {
             MirrorEvent::Started => {
-                for (reports, rule) in self.reports.iter_mut().zip(MirrorFormula::ALL) {
-                    reports.inputs = None;
-                    reports.has_restarted = rule != MirrorFormula::Flushed;
+                self.has_restarted = MirrorFormula::ALL.map(|it| it != MirrorFormula::Flushed);
+                for reports in &mut self.reports {
+                    if self.has_restarted[meter_of(&reports.formula) as usize] {
+                        reports.lag = None;
+                        reports.inputs = Default::default();
+                    }
                 }
             }
-            MirrorEvent::Stopped => self
-                .backlog
-                .restore_from(state.flushed_offset.map_or(0, |it| it + 1)),
+            MirrorEvent::Stopped => self.restore_from(state.flushed_offset.map_or(0, |it| it + 1)),
             MirrorEvent::Recreated(base) => {
                 self.base = base;
                 for reports in &mut self.reports {
-                    reports.inputs = None;
-                    reports.rises.last = None;
+                    reports.previous = None;
                 }
             }
             MirrorEvent::Replaced(offset) => {
-                self.backlog.restore_from(offset);
+                self.restore_from(offset);
                 self.conditions.has_replaced = true;
             }
             MirrorEvent::Skipped { offsets, has_sent } => {
@@ -153,18 +155,42 @@ impl MirrorRecord {
                 end,
                 is_poll,
                 was_used,
-            } => {
-                for (index, rule) in MirrorFormula::ALL.into_iter().enumerate() {
-                    // `last-polled` ignores an empty poll. Its inputs are renewed anyway, so that its old
-                    // lag counts as wrong and not merely as stale.
-                    let is_due = is_poll
-                        && rule == MirrorFormula::LastPolled
-                        && self.reports[index].inputs.is_some();
-                    if was_used[index] || is_due {
-                        self.check_lag(index, end, state, judge);
-                    }
-                }
+            } => self.on_end_offset(end, is_poll, was_used, state, judge),
+        }
+    }
+
+    fn restore_from(&mut self, offset: Offset) {
+        self.setbacks += u64::from(self.backlog.finished().any(|it| it.end > offset));
+        self.backlog.restore_from(offset);
+    }
+
+    /// Stores and checks the lags after a [`MirrorEvent::EndOffsetRead`].
+    fn on_end_offset(
+        &mut self,
+        end: Offset,
+        is_poll: bool,
+        was_used: ByFormula<bool>,
+        state: MirrorView<'_>,
+        judge: &mut Judge<'_>,
+    ) {
+        for index in 0..self.reports.len() {
+            let reports = &mut self.reports[index];
+            let meter = &state.meters[meter_of(&reports.formula) as usize];
+            let is_new = was_used[meter.formula() as usize];
+            if is_new {
+                reports.inputs = meter.inputs();
+                reports.lag = match &reports.formula {
+                    Formula::Own(own) => meter.state().lag_by(own),
+                    _ => meter.state().reported,
+                };
             }
+            // `last-polled` ignores an empty poll, so it reports its old lag again.
+            if is_new || (is_poll && !meter.formula().is_sampled()) {
+                self.check_lag(index, end, state, judge);
+            }
+        }
+        for (has_restarted, meter) in self.has_restarted.iter_mut().zip(state.meters) {
+            *has_restarted &= meter.state().reported.is_none();
         }
     }
 
@@ -181,7 +207,7 @@ impl MirrorRecord {
         }
     }
 
-    /// Stores and checks the lag that the rule with this index has just computed from the end offset `end`.
+    /// Counts and checks the lag that the formula with this index has just computed from the end offset `end`.
     fn check_lag(
         &mut self,
         index: usize,
@@ -189,38 +215,34 @@ impl MirrorRecord {
         state: MirrorView<'_>,
         judge: &mut Judge<'_>,
     ) {
-        let (rule, lag) = (
-            MirrorFormula::ALL[index],
-            state.meters[index].state().reported,
-        );
-        let flushed = state
-            .flushed_offset
-            .filter(|_| rule == MirrorFormula::Flushed);
-        let explained = self.backlog.explained_lag(end, flushed);
         let reports = &mut self.reports[index];
-        reports.inputs = Some(Inputs {
-            log_end: end,
-            explained,
-        });
-        let rise = lag.and_then(|lag| reports.rises.add(LagReport { lag, end }));
-        let has_restarted = reports.has_restarted;
-        reports.has_restarted &= lag.is_none();
+        let (formula, lag) = (meter_of(&reports.formula), reports.lag);
+        let backlog = self.backlog.backlog_in(0..end);
+        let rise = lag.and_then(|lag| reports.count_rise(LagReport { lag, end }, self.setbacks));
+        let has_restarted = self.has_restarted[formula as usize];
+        let committable = state.task.committable();
+        let is_drained = backlog == 0
+            && committable.is_some()
+            && state.task.position() == end
+            && (formula != MirrorFormula::Flushed || state.flushed_offset == committable);
+        if is_drained {
+            reports.count_drained();
+        }
 
-        let wrong_lro = self.conditions.wrong_lro(rule);
+        let wrong_lro = self.conditions.wrong_lro(formula);
         // Unlike in the model, a poll can end before the log does. `last-polled` ignores the rest.
-        let sees_end = rule != MirrorFormula::LastPolled;
+        let sees_end = formula != MirrorFormula::LastPolled;
         if let Some(rise) = rise {
             let excuse = wrong_lro
                 .or(has_restarted.then_some("not promised for a mirror across a restart"))
-                .or((!sees_end).then_some("not promised by the rule last-polled"));
-            judge.check(LagMonotone, rise == 0, excuse);
+                .or((!sees_end).then_some("not promised by the formula last-polled"));
+            reports.check(LagMonotone, rise == 0, excuse, judge);
         }
         if let Some(lag) = lag.filter(|_| sees_end) {
             let holds = !self.backlog.is_understated(LagReport { lag, end });
-            judge.check(LagNeverUnderstated, holds, wrong_lro);
+            reports.check(LagNeverUnderstated, holds, wrong_lro, judge);
         }
-        // Each other rule breaks one of the remaining guarantees without any fault.
-        if rule != MirrorFormula::Corrected14112 {
+        if !reports.promises_all() {
             return;
         }
         let too_high = wrong_lro
@@ -233,50 +255,42 @@ impl MirrorRecord {
                 .has_skipped
                 .then_some("not promised after a deletion"));
         if let Some(lag) = lag {
-            judge.check(LagNeverNegative, lag >= 0, None);
-            let holds = lag <= explained;
-            judge.check(LagNeverOverstated, holds, too_high);
+            reports.check(LagNeverNegative, lag >= 0, None, judge);
+            let holds = lag <= backlog;
+            reports.check(LagNeverOverstated, holds, too_high, judge);
         }
-        let has_copied = state.task.committable().is_some() && state.task.position() == end;
-        if has_copied && self.backlog.backlog_in(0..end) == 0 {
-            judge.check(LagReachesZero, lag == Some(0), too_high);
+        if is_drained {
+            reports.check(LagReachesZero, lag == Some(0), too_high, judge);
         }
     }
 
-    /// Returns the lag by the rule with this index in [`MirrorFormula::ALL`].
+    /// Returns the lag by a formula, which comes with its index.
     pub(crate) fn sample<'a>(
         &self,
         view: &View<'_>,
         actor: &'a str,
         (mirror, task): MirrorSample<'_>,
-        index: usize,
+        (index, formula): (usize, &'a Formula),
         at: SimTime,
     ) -> LagSample<'a> {
-        let (reports, Range { start, end }) = (&self.reports[index], self.log(view));
-        let (rule, state) = (MirrorFormula::ALL[index], mirror.meters[index].state());
-        // `last-polled` stores the offset of the last record, which is one below the end.
-        let end_at_read = (state.leo.filter(|_| reports.inputs.is_some()))
-            .map(|leo| leo.offset + Offset::from(rule == MirrorFormula::LastPolled));
+        let reports = &self.reports[index];
+        let state = mirror.meters[meter_of(formula) as usize].state();
         LagSample {
             partition: Some(self.source),
             is_total: false,
             actor,
-            rule: rule.name(),
-            reported: state.reported,
-            truth: self.backlog.backlog_in(start..end),
-            truth_since_read: reports.inputs.map(|Inputs { log_end, explained }| {
-                let now = self.backlog.backlog_in(start..log_end);
-                let then = explained.min(self.backlog.records(start..log_end));
-                (now.min(then), now.max(then))
-            }),
+            formula,
+            reported: reports.lag,
+            backlog: self.backlog(view),
+            inputs: reports.inputs,
             processed: self.acknowledged,
             end_age_ms: state.leo.map(|leo| TimeMs::from(at) - leo.at),
             progress_age_ms: state.lro.map(|lro| TimeMs::from(at) - lro.at),
             rises: reports.rises,
+            drained: reports.drained,
             parts: LagParts::Mirror {
                 leo: state.leo.map(|leo| leo.offset),
                 lro: state.lro.map(|lro| lro.offset),
-                truth_at_read: end_at_read.map(|end| self.backlog.backlog_in(start..end)),
                 task,
             },
         }

@@ -7,6 +7,7 @@ mod backlog;
 mod excuses;
 mod extremes;
 mod mirror;
+mod reports;
 mod share;
 
 use std::collections::BTreeSet;
@@ -20,7 +21,9 @@ use crate::event::reader::{
     MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use crate::event::{Event, LagSample, Observer};
+use crate::properties::Property;
 use crate::protocol::controller::PartitionIndex;
+use crate::protocol::formula::{Formula, ReaderKind};
 use crate::protocol::node::{Consumer, NodeEvent};
 use crate::spec::ClusterSpec;
 use crate::summary::Backlog;
@@ -49,10 +52,10 @@ struct Backlogs<R> {
 }
 
 impl<R> Backlogs<R> {
-    fn new(records: impl Iterator<Item = R>) -> Self {
+    fn new(records: impl Iterator<Item = R>, formulas: &[Formula]) -> Self {
         let records = Vec::from_iter(records);
         Backlogs {
-            extremes: Extremes::new(records.len()),
+            extremes: Extremes::new(records.len(), formulas.len()),
             records,
         }
     }
@@ -97,6 +100,7 @@ impl Lags {
                 add(PartitionIndex(partition), Reader::Consumer(index));
             }
         }
+        let formulas = spec.lag.formulas(ReaderKind::Mirror);
         for (reader, mirror) in spec.lag.mirrors.iter().enumerate() {
             let client = spec.consumers[mirror.consumer as usize].client;
             let records = mirror.partitions.iter().zip(0..).map(|(copy, index)| {
@@ -107,17 +111,23 @@ impl Lags {
                 } else {
                     0
                 };
-                MirrorRecord::new(mirror, add(spec.partition_index(copy.0), reader), first)
+                MirrorRecord::new(
+                    mirror,
+                    add(spec.partition_index(copy.0), reader),
+                    first,
+                    &formulas,
+                )
             });
-            lags.mirrors.push(Backlogs::new(records));
+            lags.mirrors.push(Backlogs::new(records, &formulas));
         }
+        let formulas = spec.lag.formulas(ReaderKind::ShareGroup);
         for (reader, group) in spec.lag.share_groups.iter().enumerate() {
             let settings = group.settings.with_defects_of(&spec.profile);
             let records = spec.partitions_of(group.topic).zip(0..).map(|(it, index)| {
                 let reader = Reader::Share(ReaderPartition { reader, index });
-                ShareRecord::new(settings, add(PartitionIndex(it), reader))
+                ShareRecord::new(settings, add(PartitionIndex(it), reader), &formulas)
             });
-            lags.share_groups.push(Backlogs::new(records));
+            lags.share_groups.push(Backlogs::new(records, &formulas));
         }
         (0..partitions as u32).for_each(|it| lags.touch(PartitionIndex(it)));
         lags
@@ -193,20 +203,19 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let mirror = &mut self.lags.mirrors[id.reader];
-        if matches!(
+        let changes_lag = matches!(
             event,
             MirrorEvent::Started | MirrorEvent::EndOffsetRead { .. }
-        ) {
-            for (rule, meter) in state.meters.iter().enumerate() {
-                mirror
-                    .extremes
-                    .set_reported(id.index, rule, meter.state().reported, out.now);
-            }
-        }
+        );
         let record = &mut mirror.records[id.index];
         let (reported, partition) = (&mut self.reported, record.source);
         let changes_backlog = !matches!(event, MirrorEvent::EndOffsetRead { .. });
         record.on_event(event, state, &mut out.judge(reported, partition));
+        if changes_lag {
+            mirror
+                .extremes
+                .set_reported(id.index, &record.reports, out.now);
+        }
         if changes_backlog {
             self.lags.touch_readers(partition);
         }
@@ -220,13 +229,13 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let group = &mut self.lags.share_groups[id.reader];
-        if let SharePartitionEvent::Described { lag, .. } = event {
-            group.extremes.set_reported(id.index, 0, lag, out.now);
-        }
         let record = &mut group.records[id.index];
         let (reported, partition) = (&mut self.reported, record.partition);
         let committed = self.partitions[partition].committed;
         record.on_event(event, state, committed, &mut out.judge(reported, partition));
+        group
+            .extremes
+            .set_reported(id.index, &record.reports, out.now);
         self.lags.touch_readers(partition);
     }
 
@@ -313,12 +322,7 @@ impl Monitor {
             .readers
             .iter()
             .find(|(_, it)| it.backlog.is_growing())?;
-        let kind = if reader.is_mirror() {
-            "mirror"
-        } else {
-            "share group"
-        };
-        Some(format!("{kind} {name}"))
+        Some(format!("{} {name}", reader.kind))
     }
 
     /// Names the first reader that has a backlog.
@@ -351,7 +355,7 @@ impl Monitor {
         })
     }
 
-    /// Emits one rule's total for a reader, and its samples of single partitions if those are due.
+    /// Emits one formula's total for a reader, and its samples of single partitions if those are due.
     pub(crate) fn emit_lags(
         &mut self,
         at: SimTime,
@@ -368,6 +372,23 @@ impl Monitor {
             }
         }
         observer.emit(at, Event::Lag(&LagSample::total(samples)));
+    }
+
+    /// Returns each guarantee that a formula of the user has violated, with the formula's name.
+    pub(crate) fn own_formula_violations(&self) -> BTreeSet<(Property, String)> {
+        let mirrors = self.lags.mirrors.iter().flat_map(|it| &it.records);
+        let groups = self.lags.share_groups.iter().flat_map(|it| &it.records);
+        let all = mirrors
+            .flat_map(|it| &it.reports)
+            .chain(groups.flat_map(|it| &it.reports));
+        let mut violations = BTreeSet::new();
+        for reports in all.filter(|it| it.formula.is_own()) {
+            let violated = Property::ALL
+                .iter()
+                .filter(|&&it| reports.violated.contains(it));
+            violations.extend(violated.map(|&it| (it, reports.formula.name().to_owned())));
+        }
+        violations
     }
 
     /// Completes the summary of mirrors and share groups: their extremes, and the partitions

@@ -2,30 +2,28 @@
 
 use super::Judge;
 use super::excuses::Excuses;
+use super::reports::Reports;
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
-use crate::event::{LagParts, LagSample, QuietRises};
+use crate::event::{LagParts, LagSample};
 use crate::properties::Property::*;
-use crate::properties::lag::LagReport;
+use crate::properties::lag::{LagReport, ReaderProgress};
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
+use crate::protocol::formula::{Formula, LagInputs};
 use crate::protocol::share::{
     RecordState, ShareOffset, SharePartition, ShareSettings, StateSummary,
 };
-use crate::summary::SHARE_RULE;
 use crate::view::View;
 
 const BY_VERSION: &str = "not promised for a share group by this version";
 
-/// The lag that the group coordinator last reported, and when it read the inputs.
+/// The group coordinator's last response, and when it read the inputs.
 #[derive(Clone, Copy, Debug, Default)]
 struct ReportedLag {
-    lag: Option<i64>,
     summary_at: Option<SimTime>,
     end_at: Option<SimTime>,
     response: Option<ShareOffset>,
-    /// The end offset that was read, and the true lag below it when the summary was read.
-    truth: Option<(Offset, Offset)>,
 }
 
 /// The monitor's state of one partition of a share group.
@@ -37,15 +35,18 @@ pub(crate) struct ShareRecord {
     writes_in_flight: u32,
     /// When the group coordinator last read the summary, and the true number of completed offsets then.
     summary_read: (SimTime, Offset),
+    /// The times that this number fell, for example because a new leader lacked a write.
+    setbacks: u64,
     /// The start offset before the latest write completed, and the end of the finished records after it.
     before_write: (Offset, Offset),
     reported: ReportedLag,
-    rises: QuietRises,
+    /// One for each formula.
+    pub(super) reports: Vec<Reports>,
 }
 
 /// Returns the number of records below `end` that may still be delivered. Deleted records do not count.
 fn backlog_below(state: ShareView<'_>, end: Offset) -> Offset {
-    state.leader.undelivered_in(state.log_start..end)
+    state.leader.backlog_in(state.log_start..end)
 }
 
 /// Returns the first offset from the start offset on that is not in a state that `matches`.
@@ -62,16 +63,21 @@ fn end_of(leader: &SharePartition, matches: fn(RecordState) -> bool) -> Offset {
 }
 
 impl ShareRecord {
-    pub(super) fn new(settings: ShareSettings, partition: PartitionIndex) -> Self {
+    pub(super) fn new(
+        settings: ShareSettings,
+        partition: PartitionIndex,
+        formulas: &[Formula],
+    ) -> Self {
         ShareRecord {
             partition,
             settings,
             excuses: Excuses::new(),
             writes_in_flight: 0,
             summary_read: Default::default(),
+            setbacks: 0,
             before_write: Default::default(),
             reported: ReportedLag::default(),
-            rises: QuietRises::default(),
+            reports: formulas.iter().cloned().map(Reports::new).collect(),
         }
     }
 
@@ -83,7 +89,7 @@ impl ShareRecord {
         let log = view.committed(self.partition);
         state
             .leader
-            .undelivered_in(log.start.max(state.log_start)..log.end)
+            .backlog_in(log.start.max(state.log_start)..log.end)
     }
 
     /// `committed` is the highest high watermark of any leader.
@@ -109,23 +115,18 @@ impl ShareRecord {
             SharePartitionEvent::WriteCompleted => self.check_advance(leader, judge),
             SharePartitionEvent::SummaryRead => {
                 self.check_records(leader, judge);
-                self.summary_read = (judge.now, end - backlog_below(state, end));
+                let completed = end - backlog_below(state, end);
+                self.setbacks += u64::from(completed < self.summary_read.1);
+                self.summary_read = (judge.now, completed);
             }
             SharePartitionEvent::Described {
-                summary,
-                response,
-                lag,
+                summary, response, ..
             } => {
-                if let Some(lag) = lag {
-                    self.check_lag(LagReport { lag, end }, summary, state, judge);
-                }
-                let (summary_at, completed) = self.summary_read;
+                self.check_lags(summary, state, judge);
                 self.reported = ReportedLag {
-                    lag,
-                    summary_at: Some(summary_at),
+                    summary_at: Some(self.summary_read.0),
                     end_at: Some(judge.now),
                     response: Some(response),
-                    truth: Some((end, (end - completed).max(0))),
                 };
             }
         }
@@ -136,27 +137,21 @@ impl ShareRecord {
         view: &View<'_>,
         actor: &'a str,
         state: ShareView<'a>,
+        (index, formula): (usize, &'a Formula),
         at: SimTime,
     ) -> LagSample<'a> {
         let age = |read: Option<SimTime>| read.map(|read| (at - read).into());
-        let leader = state.leader;
+        let (leader, reports) = (state.leader, &self.reports[index]);
         LagSample {
             partition: Some(self.partition),
             is_total: false,
             actor,
-            rule: SHARE_RULE,
-            reported: self.reported.lag,
-            rises: self.rises,
-            truth: self.backlog(view, state),
-            truth_since_read: self.reported.truth.map(|(end, then)| {
-                // The share coordinator stores a write before the leader gets the response. So the lower
-                // bound counts records with a pending write as complete.
-                let written = end - leader.start_offset() - leader.delivery_complete_count();
-                (
-                    written.max(0).min(then),
-                    backlog_below(state, end).max(then),
-                )
-            }),
+            formula,
+            reported: reports.lag,
+            inputs: reports.inputs,
+            rises: reports.rises,
+            drained: reports.drained,
+            backlog: self.backlog(view, state),
             processed: state.acknowledged,
             end_age_ms: age(self.reported.end_at),
             progress_age_ms: age(self.reported.summary_at),
@@ -220,32 +215,46 @@ impl ShareRecord {
         }
     }
 
-    /// Counts and checks a lag that the group coordinator has computed from `summary`.
-    fn check_lag(
-        &mut self,
-        report: LagReport,
-        summary: StateSummary,
-        state: ShareView<'_>,
-        judge: &mut Judge<'_>,
-    ) {
-        let (LagReport { lag, end }, leader) = (report, state.leader);
-        let defect = self.offset_defect();
-        let excuse = |property| defect.or(self.excuses.of(property));
-        judge.check(LagNeverNegative, lag >= 0, excuse(LagNeverNegative));
+    /// Computes the lag from `summary` by each formula, and counts and checks it.
+    fn check_lags(&mut self, summary: StateSummary, state: ShareView<'_>, judge: &mut Judge<'_>) {
+        let (end, defect) = (state.high_watermark, self.offset_defect());
+        let inputs = LagInputs::of_share(&summary, end);
         // The share coordinator stores a write before the leader gets the response.
-        let pending = leader.runs().filter(|(_, it)| it.pending.is_some());
+        let pending = state.leader.runs().filter(|(_, it)| it.pending.is_some());
         let pending: Offset = pending.map(|(run, _)| run.len()).sum();
         let backlog = backlog_below(state, end);
-        judge.check(
-            LagNeverUnderstated,
-            lag >= backlog - pending,
-            excuse(LagNeverUnderstated),
-        );
-        if let Some(rise) = self.rises.add(report) {
-            judge.check(LagMonotone, rise == 0, excuse(LagMonotone));
-        }
-        if self.writes_in_flight == 0 && summary == state.persisted {
-            judge.check(LagExact, lag == backlog, excuse(LagExact));
+        let setbacks = self.setbacks + self.excuses.rewinds();
+        let is_current = self.writes_in_flight == 0 && summary == state.persisted;
+        let is_drained = is_current && backlog == 0 && end > state.first_offset;
+        for reports in &mut self.reports {
+            reports.inputs = inputs;
+            reports.lag = match &reports.formula {
+                Formula::Share(built_in) => built_in.evaluate(inputs),
+                Formula::Own(own) => own.evaluate(inputs),
+                Formula::Mirror(_) => None,
+            };
+            let Some(lag) = reports.lag else { continue };
+            let rise = reports.count_rise(LagReport { lag, end }, setbacks);
+            if is_drained {
+                reports.count_drained();
+            }
+            if !reports.promises_all() {
+                continue;
+            }
+            let mut check = |property, holds| {
+                reports.check(property, holds, defect.or(self.excuses.of(property)), judge);
+            };
+            check(LagNeverNegative, lag >= 0);
+            check(LagNeverUnderstated, lag >= backlog - pending);
+            if let Some(rise) = rise {
+                check(LagMonotone, rise == 0);
+            }
+            if is_drained {
+                check(LagReachesZero, lag == 0);
+            }
+            if is_current {
+                check(LagExact, lag == backlog);
+            }
         }
     }
 }

@@ -226,6 +226,10 @@ impl Premise {
         sentence: "the lag of a mirror or share group was checked",
         holds: |summary| !summary.lag.readers.is_empty(),
     };
+    const OWN_LAG: Premise = Premise {
+        sentence: "your own formula reported a lag",
+        holds: |summary| summary.lag.own_formulas().max.is_some(),
+    };
     const CONSUMED: Premise = Premise {
         sentence: "a consumer read a record",
         holds: |summary| summary.history.reads.read > 0,
@@ -290,6 +294,8 @@ pub enum Component {
     ShareGroups,
     /// Mirrors or share groups.
     Readers,
+    /// The user's formulas for the lag.
+    OwnFormulas,
     /// Topics that track timestamps. [`RunSummary::for_topic`] restricts such a metric to one topic.
     Timestamps,
     /// Limited bandwidth, or a throttle.
@@ -305,6 +311,7 @@ impl Component {
             Self::Mirrors => !spec.lag.mirrors.is_empty(),
             Self::ShareGroups => !spec.lag.share_groups.is_empty(),
             Self::Readers => Self::Mirrors.is_in(spec) || Self::ShareGroups.is_in(spec),
+            Self::OwnFormulas => !spec.lag.own_formulas.is_empty(),
             Self::Timestamps => spec.topics.iter().any(|it| it.timestamps.is_some()),
             Self::Limits => spec.has_limits(),
         }
@@ -372,7 +379,10 @@ impl Metric {
     pub fn reading_after_load(&self, summary: &RunSummary) -> Option<Reading> {
         summary.end_of_load.as_ref()?;
         let is_distorted = self.unit == Unit::PerSecond
-            || matches!(self.needs, Component::Mirrors | Component::ShareGroups);
+            || matches!(
+                self.needs,
+                Component::Mirrors | Component::ShareGroups | Component::OwnFormulas
+            );
         (self.read)(summary).filter(|_| self.read_at == ReadAt::EndOfLoad && !is_distorted)
     }
 
@@ -397,6 +407,8 @@ impl Metric {
 mod tests {
     use super::*;
     use crate::engine::SimTime;
+    use crate::protocol::expression::{self, Expression};
+    use crate::protocol::formula::{Formula, OwnFormula, ReaderKind};
 
     #[test]
     fn names_are_unique_and_end_in_their_unit() {
@@ -476,11 +488,17 @@ mod tests {
             max: Some(2),
             ..Default::default()
         };
-        let reader = summary.lag.readers.entry("all".into()).or_default();
-        let rules = crate::protocol::mirror::MirrorFormula::NAMES
-            .into_iter()
-            .chain([crate::summary::SHARE_RULE]);
-        reader.rules = rules.map(|rule| (rule, lag_counts)).collect();
+        let own = [std::sync::Arc::new(OwnFormula {
+            name: "mine".into(),
+            text: "1".into(),
+            expression: Expression::Constant(1, expression::Unit::Records),
+        })];
+        for kind in ReaderKind::ALL {
+            let mut reader = crate::summary::ReaderSummary::new(kind);
+            let formulas = Formula::all(kind, &own).into_iter();
+            reader.formulas = formulas.map(|it| (it, lag_counts)).collect();
+            summary.lag.readers.insert(kind.to_string(), reader);
+        }
         for metric in METRICS {
             let value = metric.value(&summary).unwrap();
             let unit = match value {

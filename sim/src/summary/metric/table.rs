@@ -5,9 +5,9 @@ use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
 use crate::engine::SimTime;
 use crate::history::Timelines;
 use crate::protocol::ProduceError;
-use crate::protocol::mirror::MirrorFormula;
+use crate::protocol::formula::{MirrorFormula, ShareFormula};
 use crate::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
-use crate::summary::{Forecast, ReadAt, ReaderSummary, SHARE_RULE};
+use crate::summary::{Forecast, ReadAt, ReaderSummary};
 
 macro_rules! metrics {
     ($($id:ident, $name:literal, $label:expr, $unit:ident, $over_seeds:ident, $read_at:ident,
@@ -326,85 +326,85 @@ metrics! {
         peak_percent,
         "Peak utilisation of any resource, in percent.";
     MirrorLagProposed14112Last, "mirror_lag_proposed_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(MirrorFormula::Proposed14112.name())), LAG_LAST;
+        |s| last_lag(s.lag.formula(MirrorFormula::Proposed14112.name())), LAG_LAST;
     MirrorLagProposed14112Min, "mirror_lag_proposed_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).min?), LAG_MIN;
+        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).min?), LAG_MIN;
     MirrorLagProposed14112Max, "mirror_lag_proposed_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).max?), LAG_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).max?), LAG_MAX;
     MirrorLagProposed14112BelowMax, "mirror_lag_proposed_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).below_max), LAG_BELOW_MAX;
     MirrorLagProposed14112AboveMax, "mirror_lag_proposed_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagProposed14112Unknown, "mirror_lag_proposed_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
     MirrorLagProposed14112QuietRises, "mirror_lag_proposed_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::Proposed14112.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagProposed14112QuietRiseMax, "mirror_lag_proposed_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Proposed14112.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagCorrected14112Last, "mirror_lag_corrected_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(MirrorFormula::Corrected14112.name())), LAG_LAST;
+        |s| last_lag(s.lag.formula(MirrorFormula::Corrected14112.name())), LAG_LAST;
     MirrorLagCorrected14112Min, "mirror_lag_corrected_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).min?), LAG_MIN;
+        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).min?), LAG_MIN;
     MirrorLagCorrected14112Max, "mirror_lag_corrected_14112_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).max?), LAG_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).max?), LAG_MAX;
     MirrorLagCorrected14112BelowMax, "mirror_lag_corrected_14112_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).below_max), LAG_BELOW_MAX;
     MirrorLagCorrected14112AboveMax, "mirror_lag_corrected_14112_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagCorrected14112Unknown, "mirror_lag_corrected_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
     MirrorLagCorrected14112QuietRises, "mirror_lag_corrected_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::Corrected14112.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagCorrected14112QuietRiseMax, "mirror_lag_corrected_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Corrected14112.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagLastPolledLast, "mirror_lag_last_polled_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(MirrorFormula::LastPolled.name())), LAG_LAST;
+        |s| last_lag(s.lag.formula(MirrorFormula::LastPolled.name())), LAG_LAST;
     MirrorLagLastPolledMin, "mirror_lag_last_polled_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).min?), LAG_MIN;
+        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).min?), LAG_MIN;
     MirrorLagLastPolledMax, "mirror_lag_last_polled_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).max?), LAG_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).max?), LAG_MAX;
     MirrorLagLastPolledBelowMax, "mirror_lag_last_polled_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).below_max), LAG_BELOW_MAX;
     MirrorLagLastPolledAboveMax, "mirror_lag_last_polled_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagLastPolledUnknown, "mirror_lag_last_polled_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
     MirrorLagLastPolledQuietRises, "mirror_lag_last_polled_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::LastPolled.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagLastPolledQuietRiseMax, "mirror_lag_last_polled_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::LastPolled.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagEndOffsetsLast, "mirror_lag_end_offsets_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(MirrorFormula::EndOffsets.name())), LAG_LAST;
+        |s| last_lag(s.lag.formula(MirrorFormula::EndOffsets.name())), LAG_LAST;
     MirrorLagEndOffsetsMin, "mirror_lag_end_offsets_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).min?), LAG_MIN;
+        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).min?), LAG_MIN;
     MirrorLagEndOffsetsMax, "mirror_lag_end_offsets_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).max?), LAG_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).max?), LAG_MAX;
     MirrorLagEndOffsetsBelowMax, "mirror_lag_end_offsets_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).below_max), LAG_BELOW_MAX;
     MirrorLagEndOffsetsAboveMax, "mirror_lag_end_offsets_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagEndOffsetsUnknown, "mirror_lag_end_offsets_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
     MirrorLagEndOffsetsQuietRises, "mirror_lag_end_offsets_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::EndOffsets.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagEndOffsetsQuietRiseMax, "mirror_lag_end_offsets_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::EndOffsets.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorLagFlushedLast, "mirror_lag_flushed_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| last_lag(s.lag.rule(MirrorFormula::Flushed.name())), LAG_LAST;
+        |s| last_lag(s.lag.formula(MirrorFormula::Flushed.name())), LAG_LAST;
     MirrorLagFlushedMin, "mirror_lag_flushed_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).min?), LAG_MIN;
+        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).min?), LAG_MIN;
     MirrorLagFlushedMax, "mirror_lag_flushed_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).max?), LAG_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).max?), LAG_MAX;
     MirrorLagFlushedBelowMax, "mirror_lag_flushed_below_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).below_max), LAG_BELOW_MAX;
     MirrorLagFlushedAboveMax, "mirror_lag_flushed_above_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).above_max), LAG_ABOVE_MAX;
     MirrorLagFlushedUnknown, "mirror_lag_flushed_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.formula(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
     MirrorLagFlushedQuietRises, "mirror_lag_flushed_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.rule(MirrorFormula::Flushed.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::Flushed.name()).rises.count), LAG_QUIET_RISES;
     MirrorLagFlushedQuietRiseMax, "mirror_lag_flushed_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.rule(MirrorFormula::Flushed.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).rises.max), LAG_QUIET_RISE_MAX;
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.history.mirrors.duplicated),
         "Records that mirrors appended to their targets again, after a retry or a crash.";
@@ -412,21 +412,37 @@ metrics! {
         |s| count(s.history.mirrors.skipped),
         "Records of a source that a mirror passed and never copied.";
     ShareLagLast, "share_lag_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| last_lag(s.lag.rule(SHARE_RULE)), LAG_LAST;
+        |s| last_lag(s.lag.formula(ShareFormula::Kip1226.name())), LAG_LAST;
     ShareLagMin, "share_lag_min", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.rule(SHARE_RULE).min?), LAG_MIN;
+        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).min?), LAG_MIN;
     ShareLagMax, "share_lag_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.rule(SHARE_RULE).max?), LAG_MAX;
+        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).max?), LAG_MAX;
     ShareLagBelowMax, "share_lag_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.rule(SHARE_RULE).below_max), LAG_BELOW_MAX;
+        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).below_max), LAG_BELOW_MAX;
     ShareLagAboveMax, "share_lag_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.rule(SHARE_RULE).above_max), LAG_ABOVE_MAX;
+        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).above_max), LAG_ABOVE_MAX;
     ShareLagUnknown, "share_lag_unknown", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.rule(SHARE_RULE).unknown), LAG_UNKNOWN;
+        |s| count(s.lag.formula(ShareFormula::Kip1226.name()).unknown), LAG_UNKNOWN;
     ShareLagQuietRises, "share_lag_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.rule(SHARE_RULE).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(ShareFormula::Kip1226.name()).rises.count), LAG_QUIET_RISES;
     ShareLagQuietRiseMax, "share_lag_quiet_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.rule(SHARE_RULE).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).rises.max), LAG_QUIET_RISE_MAX;
+    ShareLagEndMinusStartLast, "share_lag_end_minus_start_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |s| last_lag(s.lag.formula(ShareFormula::EndMinusStart.name())), LAG_LAST;
+    ShareLagEndMinusStartBelowMax, "share_lag_end_minus_start_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |s| signed(s.lag.formula(ShareFormula::EndMinusStart.name()).below_max), LAG_BELOW_MAX;
+    ShareLagEndMinusStartAboveMax, "share_lag_end_minus_start_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |s| signed(s.lag.formula(ShareFormula::EndMinusStart.name()).above_max), LAG_ABOVE_MAX;
+    ShareLagEndMinusStartQuietRises, "share_lag_end_minus_start_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
+        |s| count(s.lag.formula(ShareFormula::EndMinusStart.name()).rises.count), LAG_QUIET_RISES;
+    OwnLagLast, "own_lag_last", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
+        |s| last_lag(s.lag.own_formulas()), LAG_LAST;
+    OwnLagBelowMax, "own_lag_below_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
+        |s| signed(s.lag.own_formulas().below_max), LAG_BELOW_MAX;
+    OwnLagAboveMax, "own_lag_above_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
+        |s| signed(s.lag.own_formulas().above_max), LAG_ABOVE_MAX;
+    OwnLagQuietRises, "own_lag_quiet_rises", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
+        |s| count(s.lag.own_formulas().rises.count), LAG_QUIET_RISES;
     ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.groups.acknowledged),
         "Records that members of share groups have accepted or rejected.";
@@ -494,8 +510,7 @@ const LAG_MAX: &str = "Highest total lag that was reported.";
 const LAG_BELOW_MAX: &str = "Largest amount by which the reported lag was too low, in records.";
 const LAG_ABOVE_MAX: &str = "Largest amount by which the reported lag was too high, in records.";
 const LAG_UNKNOWN: &str = "Checks of a partition in which no lag was reported.";
-const LAG_QUIET_RISES: &str =
-    "Times that a partition's reported lag rose without new records or an altered offset.";
+const LAG_QUIET_RISES: &str = "Times that a partition's reported lag rose without new records.";
 const LAG_QUIET_RISE_MAX: &str =
     "Largest rise of a partition's reported lag without new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";

@@ -1,4 +1,4 @@
-//! Passes end offsets to the rules that compute a mirror's lag.
+//! Passes end offsets to the formulas that compute a mirror's lag.
 
 use super::MirrorPartition;
 use crate::clients::mirror::MirrorClients;
@@ -17,7 +17,7 @@ pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
 
 impl MirrorPartition {
     /// Passes the offsets from the task's position up to `end` to the task, and the poll to every
-    /// rule. `log_end` is the end offset in the response.
+    /// formula. `log_end` is the end offset in the response.
     pub(super) fn take_poll(
         &mut self,
         end: Offset,
@@ -41,7 +41,7 @@ impl MirrorPartition {
         !std::mem::replace(&mut self.is_idle, true)
     }
 
-    /// Applies `empty_poll_at`. Call it before the state of the rules is read or changed.
+    /// Applies `empty_poll_at`. Call it before the state of the formulas is read or changed.
     pub(crate) fn take_empty_poll(&mut self, clients: &mut MirrorClients<'_>) {
         if let (Some(at), end) = (self.empty_poll_at.take(), self.task.position()) {
             self.take_poll(end, reading(end, at), clients);
@@ -62,23 +62,23 @@ impl MirrorPartition {
         responds.then(|| reading((log.high_watermark - self.base).max(0), clients.cx.now))
     }
 
-    /// Passes an end offset to the rule that requested it.
+    /// Passes an end offset to the formula that requested it.
     pub(crate) fn on_sampled(
         &mut self,
         end: Reading,
-        rule: MirrorFormula,
+        formula: MirrorFormula,
         clients: &mut MirrorClients<'_>,
     ) {
         let (now, meters) = (clients.cx.now.into(), self.meters.each_mut());
         let event = MirrorEvent::EndOffsetRead {
             end: end.offset,
             is_poll: false,
-            was_used: meters.map(|it| it.rule() == rule && it.sampled(end, now)),
+            was_used: meters.map(|it| it.formula() == formula && it.sampled(end, now)),
         };
         self.emit(event, clients);
     }
 
-    /// Computes the lag by the rule `flushed`, and frees the timestamps of copied records.
+    /// Computes the lag by the formula `flushed`, and frees the timestamps of copied records.
     pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
         if let Some(end) = self.read_end(None, clients) {
             self.on_sampled(end, MirrorFormula::Flushed, clients);

@@ -12,7 +12,7 @@ use std::ops::Range;
 use self::meters::reading;
 use super::MirrorClients;
 use crate::engine::SimTime;
-use crate::event::reader::{ByRule, MirrorEvent, MirrorView, ReaderPartition};
+use crate::event::reader::{ByFormula, MirrorEvent, MirrorView, ReaderPartition};
 use crate::event::{RecordEvent, Span, Stream};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
@@ -28,7 +28,7 @@ pub(super) struct MirrorPartition {
     pub stream: Stream,
     pub task: SourceTask,
     /// When the leader last omitted the partition from a response, because it had no more records.
-    /// The rules get only the first and last of consecutive such polls, so idle partitions cost little.
+    /// The formulas get only the first and last of consecutive such polls, so idle partitions cost little.
     empty_poll_at: Option<SimTime>,
     /// Nothing has happened since such a poll, so another one changes no lag.
     is_idle: bool,
@@ -40,7 +40,7 @@ pub(super) struct MirrorPartition {
     /// The source has replaced the records in flight that have these numbers.
     replaced: BTreeSet<u64>,
     gaps: Gaps,
-    meters: ByRule<LagMeter>,
+    meters: ByFormula<LagMeter>,
     /// The simulated offset that is offset 0 of the source.
     base: Offset,
     /// The task will never read again.
@@ -66,7 +66,7 @@ impl MirrorPartition {
             replaced: BTreeSet::new(),
             gaps: Gaps(spec.gap_every),
             meters: MirrorFormula::ALL
-                .map(|rule| LagMeter::new(rule, spec.lro_time_to_live.map(TimeMs::from))),
+                .map(|formula| LagMeter::new(formula, spec.lro_time_to_live.map(TimeMs::from))),
             base: 0,
             has_ended: false,
         }

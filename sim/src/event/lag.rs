@@ -1,0 +1,173 @@
+//! The samples of the lags of mirrors and share groups.
+
+use serde::Serialize;
+
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::formula::{Formula, LagInputs};
+use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
+use crate::protocol::{Offset, ProduceError, TimeMs};
+
+/// The lag of a mirror or share group at a sampling time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct LagSample<'a> {
+    /// The partition that the mirror or share group reads; `None` for the sum of several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<PartitionIndex>,
+    /// It is the sum, or about the only partition.
+    #[serde(skip)]
+    pub is_total: bool,
+    /// The mirror's or group's name.
+    pub actor: &'a str,
+    /// The formula that computed the lag.
+    pub formula: &'a Formula,
+    /// The reported lag in records; `None` if it is unknown. A sum omits the unknown ones.
+    pub reported: Option<i64>,
+    /// The committed records that the reader has to process, or to process again.
+    pub backlog: i64,
+    /// The values from which the reported lag was computed. A sum has none.
+    #[serde(skip)]
+    pub inputs: LagInputs,
+    /// The records that the mirror has copied, or that the group's members have accepted or
+    /// rejected, since time 0. A repeated record counts again, and a deleted one does not count.
+    pub processed: u64,
+    /// The age of the end offset that the formula uses, in milliseconds.
+    pub end_age_ms: Option<TimeMs>,
+    /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
+    /// in milliseconds.
+    pub progress_age_ms: Option<TimeMs>,
+    /// Counted since time 0.
+    #[serde(skip)]
+    pub rises: QuietRises,
+    /// The worst result since time 0.
+    #[serde(skip)]
+    pub drained: Drained,
+    /// The reader's state at the sampling time.
+    #[serde(skip)]
+    pub parts: LagParts<'a>,
+}
+
+/// The times that a partition's reported lag rose although its end offset stayed the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QuietRises {
+    /// The reports with the same end offset as the previous one. With 0, nothing was tested.
+    pub compared: u64,
+    /// The reports among those that were higher, including those between two samples.
+    pub count: u64,
+    /// The rises during which the backlog did not rise.
+    pub alone: u64,
+    /// The largest rise, in records.
+    pub max: i64,
+}
+
+impl QuietRises {
+    pub(crate) fn plus(self, other: Self) -> Self {
+        QuietRises {
+            compared: self.compared + other.compared,
+            count: self.count + other.count,
+            alone: self.alone + other.alone,
+            max: self.max.max(other.max),
+        }
+    }
+}
+
+/// The lag that a formula reports for a partition whose backlog is gone, once it has read its inputs again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Drained {
+    /// That situation never occurred.
+    #[default]
+    NotTested,
+    /// It always reported 0.
+    Zero,
+    /// It reported no lag at least once, and otherwise 0.
+    Unknown,
+    /// The report that was farthest from 0, in records.
+    Stays(i64),
+}
+
+impl Drained {
+    pub(crate) fn worse(self, other: Self) -> Self {
+        std::cmp::max_by_key(self, other, |it| match it {
+            Drained::NotTested => (0, 0),
+            Drained::Zero => (1, 0),
+            Drained::Unknown => (2, 0),
+            Drained::Stays(lag) => (3, lag.unsigned_abs()),
+        })
+    }
+}
+
+impl LagSample<'_> {
+    /// Returns the sum of the samples of all partitions of a reader; there must be at least one.
+    pub(crate) fn total(samples: &[Self]) -> Self {
+        let sum = samples[1..].iter().copied().fold(samples[0], Self::plus);
+        LagSample {
+            is_total: true,
+            ..sum
+        }
+    }
+
+    /// Adds the sample of another partition. The ages are the larger ones.
+    pub(crate) fn plus(self, other: Self) -> Self {
+        let reported = self.reported.into_iter().chain(other.reported);
+        LagSample {
+            partition: None,
+            reported: reported.reduce(i64::saturating_add),
+            backlog: self.backlog + other.backlog,
+            inputs: LagInputs::default(),
+            drained: self.drained.worse(other.drained),
+            processed: self.processed + other.processed,
+            end_age_ms: self.end_age_ms.max(other.end_age_ms),
+            progress_age_ms: self.progress_age_ms.max(other.progress_age_ms),
+            rises: self.rises.plus(other.rises),
+            parts: LagParts::Sum,
+            ..self
+        }
+    }
+
+    /// Returns the reported lag minus the backlog, in records; `None` if the lag is unknown.
+    pub fn error(&self) -> Option<i64> {
+        Some(self.reported?.saturating_sub(self.backlog))
+    }
+}
+
+/// The state of a reader in one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LagParts<'a> {
+    /// Several partitions have no common offsets.
+    Sum,
+    /// One formula of a mirror.
+    Mirror {
+        /// The end offset that the formula uses. For `last-polled` it is the last polled offset.
+        leo: Option<Offset>,
+        /// The last replicated offset.
+        lro: Option<Offset>,
+        /// The number and the state of the partition's task.
+        task: (u32, TaskState),
+    },
+    /// A share group.
+    Share {
+        /// The share partition on its leader.
+        leader: &'a SharePartition,
+        /// The state that the share coordinator has persisted.
+        persisted: StateSummary,
+        /// The partition's high watermark.
+        high_watermark: Offset,
+        /// The committed records that the partition has lost. New records reuse their offsets.
+        truncated: Offset,
+        /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
+        described: Option<ShareOffset>,
+        /// The start offset at the group's first fetch. Earlier records are not meant for it.
+        first_offset: Offset,
+    },
+}
+
+/// The state of a mirror's Connect task.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TaskState {
+    /// It polls, waits for its producer, or is stopping in an orderly way.
+    #[default]
+    Running,
+    /// A fault has stopped the task.
+    Stopped,
+    /// The target refused a record. Connect does not restart a failed task.
+    Failed(ProduceError),
+}
