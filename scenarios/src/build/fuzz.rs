@@ -35,6 +35,8 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
             "a [[mirror]]"
         } else if kind.needs_share_group() && !is_random && file.share_groups.is_empty() {
             "a [[share-group]]"
+        } else if kind.needs_share_group() && spec.profile.share.is_none() {
+            "a profile with share groups, such as kafka-4.4"
         } else if kind == FaultKind::UncleanElection && is_safe {
             "safe = false"
         } else if kind.loses_data() && needs_every_copy && is_safe {

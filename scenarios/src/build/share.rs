@@ -12,9 +12,7 @@ use isrlab_sim::spec::{ClusterSpec, ShareGroupSpec};
 use super::{Blueprint, set, settings};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{
-    GroupRules, GroupSettings, Millis, ScenarioFile, Settings, ShareDefect, ShareGroup,
-};
+use crate::file::{GroupSettings, Millis, ScenarioFile, Settings, ShareDefect, ShareGroup};
 use crate::versions::versions_with;
 
 /// The settings that have a range, without their prefix.
@@ -36,15 +34,15 @@ pub(super) fn apply_settings(
     if spec.lag.share_groups.is_empty() {
         // Only checks the values.
         apply(broker, &mut ShareGroupSpec::default(), broker_at)?;
-        return check_keys(&broker_keys, broker_at, profile.share, profile);
+        return check_keys(&broker_keys, broker_at, profile);
     }
     let tables = blueprint
         .root
         .zip("share-group", &blueprint.file.share_groups);
     for ((table, at), group) in tables.zip(&mut spec.lag.share_groups) {
-        let rules = rules_of(table, at, profile)?;
-        check_keys(&at.keys(), at, Some(rules), profile)?;
-        check_keys(&broker_keys, broker_at, Some(rules), profile)?;
+        let rules = rules_of(at, profile)?;
+        check_keys(&at.keys(), at, profile)?;
+        check_keys(&broker_keys, broker_at, profile)?;
         set_defaults(group, rules, table);
         apply(broker, group, broker_at)?;
         apply(&table.settings, group, at)?;
@@ -54,15 +52,10 @@ pub(super) fn apply_settings(
     Ok(())
 }
 
-/// Returns the rules that the table selects, or else those of the profile. Fails if neither has
-/// any.
-fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
-    let selected = (table.rules == Some(GroupRules::Draft2024)).then_some(ShareRules::Draft2024);
-    selected.or(profile.share).ok_or_else(|| {
-        let accepted = format!(
-            "{}, or `rules = \"2024\"` in this table",
-            versions_with(|version| version.share.is_some()).unwrap_or_default()
-        );
+/// Returns the profile's rules. Fails if it has no share groups.
+fn rules_of(at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
+    profile.share.ok_or_else(|| {
+        let accepted = versions_with(|version| version.share.is_some()).unwrap_or_default();
         at.problem(format!("{} has no share groups", profile.name()))
             .accepted(accepted)
     })
@@ -74,29 +67,19 @@ pub(super) fn lacks_key(rules: Option<ShareRules>, key: &str) -> bool {
         && !rules.is_some_and(|rules| rules.has_setting(key))
 }
 
-/// Refuses the settings of share groups among `keys` that `rules` lack.
-fn check_keys(
-    keys: &[&str],
-    at: &Location,
-    rules: Option<ShareRules>,
-    profile: &Profile,
-) -> Result<(), Problem> {
-    let Some(key) = keys.iter().find(|key| lacks_key(rules, key)) else {
+/// Refuses the settings of share groups among `keys` that the profile lacks.
+fn check_keys(keys: &[&str], at: &Location, profile: &Profile) -> Result<(), Problem> {
+    let Some(key) = keys.iter().find(|key| lacks_key(profile.share, key)) else {
         return Ok(());
     };
     let versions =
         versions_with(|version| version.share.is_some_and(|rules| rules.has_setting(key)))
             .unwrap_or_default();
-    if rules == profile.share {
-        at.refuse(
-            key,
-            format!("is not a setting of {}", profile.name()),
-            versions,
-        )
-    } else {
-        let accepted = format!("`rules = \"profile\"` under {versions}");
-        at.refuse(key, "is not a setting of the rules \"2024\"", accepted)
-    }
+    at.refuse(
+        key,
+        format!("is not a setting of {}", profile.name()),
+        versions,
+    )
 }
 
 fn set_defaults(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup) {

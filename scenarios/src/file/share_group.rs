@@ -21,9 +21,6 @@ pub struct ShareGroup {
     pub name: String,
     /// The topic that it reads. Default: the only topic.
     pub topic: Option<String>,
-    /// `2024` selects Kafka's trunk of October 2024, with the lag of KIP-1226. Default:
-    /// `"profile"`.
-    pub rules: Option<GroupRules>,
     /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
     /// time 0, at offset 0.
     pub start: Option<Duration>,
@@ -38,7 +35,7 @@ pub struct ShareGroup {
     #[serde(rename = "fetch.interval")]
     pub fetch_interval: Option<NonZeroDuration>,
     /// Number of records in one poll. A poll exceeds it to complete a producer's batch, unless
-    /// `share.acquire.mode` is `record_limit` or the rules are `2024`. Default: `500`.
+    /// `share.acquire.mode` is `record_limit`. Default: `500`.
     #[serde(rename = "max.poll.records")]
     #[schemars(range(min = 1))]
     pub max_poll_records: Option<u32>,
@@ -134,7 +131,7 @@ pub struct ShareGroup {
     /// Replaces the profile's choice of these two bugs of Kafka 4.0 and 4.1.
     /// `start-offset-moves-back` (Kafka 4.0 and 4.1): the start offset moves back after the log
     /// start has passed acquired records. `loses-acquired` (4.0): acquired records are lost when
-    /// another leader takes over. Default: those of the profile; none under the rules `2024`.
+    /// another leader takes over. Default: those of the profile.
     pub defect: Option<ShareDefect>,
 }
 
@@ -151,16 +148,6 @@ fn member_keys(generator: &mut SchemaGenerator) -> Schema {
         .flatten()
         .filter(|(name, _)| name != "auto.offset.reset");
     json_schema!({ "type": "object", "properties": serde_json::Map::from_iter(keys) })
-}
-
-named_enum! {
-    /// Selects the rules of a share group.
-    pub enum GroupRules: "rules" {
-        /// Those of the simulated version, which must have share groups.
-        Profile = "profile",
-        /// Those of Kafka's development branch in October 2024, with the lag of KIP-1226.
-        Draft2024 = "2024",
-    }
 }
 
 named_enum! {

@@ -7,7 +7,7 @@ use isrlab_sim::event::{Event, NoObserver, Observer};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::RunSummary;
 
-use crate::outcome::simulate;
+use crate::outcome::{evaluate, simulate};
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
@@ -27,20 +27,19 @@ fn changed(name: &str, from: &str, to: &str) -> Result<Scenario, String> {
     Scenario::parse(&text.replace(from, to), "changed.toml").map_err(|error| error.to_string())
 }
 
+/// Each scenario expects its defect under the first profile, and the fix under the second.
 #[test]
-fn a_defect_can_be_added_to_the_rules_of_2024() {
-    for (name, defect, with) in [
-        ("share-lag-loses-acquired", "loses-acquired", 1),
-        ("share-lag-moves-back", "start-offset-moves-back", 2),
+fn the_key_defect_overrides_the_profile() {
+    for (name, defect) in [
+        ("share-lag-loses-acquired", "loses-acquired"),
+        ("share-lag-moves-back", "start-offset-moves-back"),
     ] {
-        for (defect, lag) in [(defect, with), ("none", 0)] {
-            let keys = format!("[[share-group]]\nrules = '2024'\ndefect = '{defect}'");
+        for (defect, expected) in [(defect, [Held, Violated]), ("none", [Violated, Held])] {
+            let keys = format!("[[share-group]]\ndefect = '{defect}'");
             let scenario = changed(name, "[[share-group]]", &keys).unwrap();
-            let last = summary(&scenario, &mut NoObserver)
-                .lag
-                .formula("kip-1226")
-                .last;
-            assert_eq!(last, Some(lag), "{name} with {defect}");
+            let status =
+                |index: usize| evaluate(&scenario, &scenario.profiles()[index], 1).1[0].status;
+            assert_eq!([status(0), status(1)], expected, "{name} with {defect}");
         }
     }
 }

@@ -128,7 +128,6 @@ fn a_poll_takes_whole_batches_unless_it_is_limited() {
             "share.acquire.mode = 'record_limit'",
             &[4, 4, 2],
         ),
-        ("kafka-3.9", "rules = '2024'", &[4, 4, 2]),
     ] {
         let group = format!("max.poll.records = 4\nprocess.time = '1s'\n{key}");
         assert_eq!(
@@ -482,7 +481,6 @@ fn the_most_specific_setting_wins() {
     for (profile, group, locks) in [
         ("kafka-4.0", String::new(), 200),
         ("kafka-4.1", String::new(), 2_000),
-        ("kafka-4.4", "rules = '2024'".into(), 200),
         ("kafka-4.4", format!("[settings]\ngroup.{key} = 7"), 7),
         (
             "kafka-4.4",
@@ -514,7 +512,7 @@ fn the_most_specific_setting_wins() {
 #[test]
 fn errors_name_the_versions_that_have_a_key() {
     for (profile, group, message) in [
-        ("kafka-3.9", "", "kafka-4.0 to kafka-4.4, or `rules"),
+        ("kafka-3.9", "", "kafka-4.0 to kafka-4.4"),
         (
             "kafka-4.1",
             "share.acquire.mode = 'record_limit'",
@@ -524,11 +522,6 @@ fn errors_name_the_versions_that_have_a_key() {
             "kafka-4.2",
             "[settings]\nshare.delivery.count.limit = 3",
             ": kafka-4.3 to kafka-4.4",
-        ),
-        (
-            "kafka-4.4",
-            "rules = '2024'\nshare.delivery.count.limit = 3",
-            "of the rules \"2024\"",
         ),
         (
             "kafka-4.4",

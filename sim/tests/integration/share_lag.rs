@@ -54,7 +54,7 @@ impl Harness {
     }
 
     fn persist(&mut self, write: StateWrite) {
-        let result = self.persisted.write(&write, ShareRules::Draft2024);
+        let result = self.persisted.write(&write, ShareRules::Kafka44);
         self.partition.complete_write(write.number, result.is_ok());
         result.expect("nobody fences it");
     }
@@ -276,7 +276,7 @@ fn late_writes_are_fenced() {
         .unwrap();
     harness.persisted.read(2).unwrap();
     assert_eq!(
-        harness.persisted.write(&late, ShareRules::Draft2024),
+        harness.persisted.write(&late, ShareRules::Kafka44),
         Err(PersisterError::FencedLeaderEpoch)
     );
     assert!(harness.persisted.read(1).is_err());
@@ -288,7 +288,7 @@ fn late_writes_are_fenced() {
         .unwrap();
     altered.persisted.alter(3);
     assert_eq!(
-        altered.persisted.write(&late, ShareRules::Draft2024),
+        altered.persisted.write(&late, ShareRules::Kafka44),
         Err(PersisterError::FencedStateEpoch)
     );
     assert_eq!(altered.persisted.summary().start_offset, 3);
@@ -367,13 +367,12 @@ fn a_record_is_released_if_its_lock_expires_before_its_write_fails() {
     }
 }
 
-/// Offsets without records do not count as lag.
 #[test]
-fn offsets_without_records_are_archived() {
+fn offsets_without_records_count_as_lag_until_the_start_offset_passes_them() {
     let mut harness = Harness::new(ShareState::initialized(0, 0), 5);
     harness.acquire(0, 4);
     harness.acquire(10, 14);
-    assert_eq!(harness.offsets(), (0, 15, 5));
+    assert_eq!(harness.offsets(), (0, 15, 0));
     harness.acknowledge(0, 4, ACCEPT);
     assert_eq!(harness.offsets(), (10, 15, 0));
     assert_eq!(harness.partition.backlog_in(0..15), 5);
@@ -405,6 +404,12 @@ fn a_write_in_flight_holds_the_start_offset() {
     assert_eq!(moved.offsets(), (3, 5, 2));
     assert_eq!(moved.partition.backlog_in(0..5), 2, "not lasting yet");
     moved.persist(write);
+    assert_eq!(
+        moved.offsets(),
+        (3, 5, 2),
+        "the member still holds record 0"
+    );
+    moved.expire();
     assert_eq!(moved.offsets(), (5, 5, 0));
 }
 
@@ -576,4 +581,38 @@ fn a_gap_is_acquired_like_new_records() {
             .collect();
         assert_eq!(ranges, [expected]);
     }
+}
+
+/// KAFKA-18494. Kafka's code from before the fix returned these ranges.
+#[test]
+fn with_the_defect_a_gap_is_never_acquired() {
+    let done = StateBatch {
+        range: OffsetRange::new(8, 9),
+        state: RecordState::Acknowledged,
+        delivery_count: 1,
+    };
+    let mut partition = SharePartition::new(ShareRules::Kafka40.settings(), 1);
+    let state = ShareState::restored(0, 0, 5, 2, vec![done]);
+    partition.initialize(Ok(&state), 0).unwrap();
+    assert_eq!(partition.next_fetch_offset(), 10);
+    let acquired = partition.acquire(MEMBER, 500, &[OffsetRange::new(5, 11)], TimeMs(0));
+    assert_eq!(
+        Vec::from_iter(acquired.iter().map(|got| got.range)),
+        [OffsetRange::new(10, 11)]
+    );
+    assert_eq!(partition.start_offset(), 5);
+}
+
+/// KAFKA-19859. Kafka's code from before the fix returned these offsets.
+#[test]
+fn with_the_defect_an_expiry_moves_the_start_offset_back() {
+    let mut harness = Harness::new(ShareState::initialized(0, 0), 5);
+    harness.partition = SharePartition::restored(ShareRules::Kafka40.settings(), 1, 0, 0..0, []);
+    harness.acquire(0, 9);
+    harness.acknowledge(5, 6, ACCEPT);
+    harness.partition.log_start_moved(5);
+    harness.acknowledge(7, 8, ACCEPT);
+    assert_eq!(harness.offsets(), (5, 10, 4));
+    harness.expire();
+    assert_eq!(harness.offsets(), (1, 10, 4));
 }

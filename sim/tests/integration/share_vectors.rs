@@ -1,20 +1,20 @@
-//! Replays sequences recorded from Kafka's `SharePartition`, and compares every field.
-//!
-//! The recordings are in `tests/vectors/share`; `SHARE_VECTORS` names a folder with more of them.
-//! Sequences whose `quirks` name a bug of the recorded code are left out. Those of the two defects
-//! that can be switched on run with the switch on.
+//! Replays sequences recorded from the share partition and share coordinator of Kafka 4.4.0, and
+//! compares the results after each operation. `vectors/share/README.md` describes the format.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::share::{
-    AcknowledgeBatch, MemberId, OffsetRange, PersisterError, RecordState, ShareDefects, ShareError,
-    SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
+    AcknowledgeBatch, AcquireMode, MemberId, OffsetRange, PersisterError, RecordState, ShareError,
+    SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite, UNKNOWN_COUNT,
 };
+use isrlab_sim::protocol::{Offset, TimeMs};
 use serde::Deserialize;
 
 use crate::common::vectors;
+
+/// First offset, last offset, state and delivery count.
+type Batch = (Offset, Offset, i8, u16);
 
 #[derive(Deserialize)]
 struct Sequence {
@@ -22,482 +22,402 @@ struct Sequence {
     max_delivery_count: u16,
     max_in_flight: u32,
     lock_ms: TimeMs,
-    start_time_ms: TimeMs,
-    quirks: Vec<String>,
+    acquire_mode: AcquireMode,
     ops: Vec<Op>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 struct Op {
     op: String,
-    start_offset: Option<i64>,
-    state_epoch: Option<i32>,
-    #[serde(default)]
-    state_batches: Vec<(i64, i64, i8, u16)>,
-    error: Option<String>,
-    member: Option<String>,
-    max_records: Option<u32>,
-    #[serde(default)]
-    batches: Vec<Vec<serde_json::Value>>,
-    ms: Option<TimeMs>,
-    log_start_offset: Option<i64>,
-    #[serde(default)]
-    persister_fails: serde_json::Value,
-    expect: Expect,
-}
-
-#[derive(Deserialize)]
-struct Expect {
-    result: String,
-    exception: Option<String>,
-    count: Option<i64>,
-    acquired: Option<Vec<(i64, i64, u16)>>,
-    now_ms: TimeMs,
-    partition_state: String,
-    spso: i64,
-    speo: i64,
-    next_fetch_offset: i64,
-    can_acquire_records: bool,
-    offsets: BTreeMap<i64, (String, u16, String)>,
-    terminal_count: i64,
-    writes: Vec<ExpectWrite>,
-    persisted: ExpectPersisted,
-}
-
-#[derive(Deserialize)]
-struct ExpectWrite {
+    start_offset: Offset,
     state_epoch: i32,
-    start_offset: i64,
-    state_batches: Vec<(i64, i64, i8, u16)>,
+    state_batches: Vec<Batch>,
+    error: Option<String>,
+    member: MemberId,
+    max_records: u32,
+    fetch_offset: Offset,
+    batches: Vec<RequestBatch>,
+    ms: TimeMs,
+    log_start_offset: Offset,
+    index: usize,
+    persister_fails: bool,
+    persister_waits: bool,
+    expect: Outcome,
 }
 
+/// First offset, last offset, and the types of an acknowledgement.
 #[derive(Deserialize)]
-struct ExpectPersisted {
-    start_offset: i64,
-    state_batches: Vec<(i64, i64, i8, u16)>,
+struct RequestBatch(Offset, Offset, #[serde(default)] Vec<i8>);
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Outcome {
+    result: String,
+    acquired: Vec<(Offset, Offset, u16)>,
+    writes: Vec<State>,
+    partition_state: String,
+    spso: Offset,
+    speo: Offset,
+    delivery_complete_count: Offset,
+    next_fetch_offset: Offset,
+    can_acquire_records: bool,
+    /// Offset, state, delivery count and member.
+    records: Vec<(Offset, i8, u16, MemberId)>,
+    persisted: State,
 }
 
-fn range_of(batch: &[serde_json::Value]) -> OffsetRange {
-    OffsetRange::new(batch[0].as_i64().unwrap(), batch[1].as_i64().unwrap())
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+struct State {
+    state_epoch: i32,
+    start_offset: Offset,
+    delivery_complete_count: Offset,
+    state_batches: Vec<Batch>,
 }
 
-fn member_of(name: &str) -> MemberId {
-    if name.is_empty() {
-        0
-    } else {
-        name[1..].parse().expect("members are called m1, m2, …")
-    }
+fn state_of(id: i8) -> RecordState {
+    RecordState::of_id(id).expect("a record state")
 }
 
-fn state_batch(&(first, last, state, delivery_count): &(i64, i64, i8, u16)) -> StateBatch {
-    StateBatch {
+fn decode(batches: &[Batch]) -> Vec<StateBatch> {
+    let decode = |&(first, last, state, delivery_count): &Batch| StateBatch {
         range: OffsetRange::new(first, last),
-        state: RecordState::of_id(state).expect("a state"),
+        state: state_of(state),
         delivery_count,
-    }
+    };
+    batches.iter().map(decode).collect()
+}
+
+fn encode(batches: &[StateBatch]) -> Vec<Batch> {
+    let encode = |batch: &StateBatch| {
+        let OffsetRange { first, last } = batch.range;
+        (first, last, batch.state.id(), batch.delivery_count)
+    };
+    batches.iter().map(encode).collect()
 }
 
 fn exception_of(error: ShareError) -> &'static str {
+    use PersisterError::*;
     match error {
         ShareError::InvalidRecordState => "InvalidRecordStateException",
         ShareError::InvalidRequest => "InvalidRequestException",
         ShareError::InvalidPersistedState => "IllegalStateException",
-        ShareError::Persister(PersisterError::CoordinatorNotAvailable) => {
-            "CoordinatorNotAvailableException"
-        }
-        ShareError::Persister(PersisterError::FencedLeaderEpoch) => "NotLeaderOrFollowerException",
-        ShareError::Persister(PersisterError::FencedStateEpoch) => "FencedStateEpochException",
-        ShareError::Persister(PersisterError::UnknownPartition) => "InvalidRequestException",
-        ShareError::Persister(PersisterError::UnknownServerError) => "UnknownServerException",
+        ShareError::Persister(error) => match error {
+            CoordinatorNotAvailable => "CoordinatorNotAvailableException",
+            FencedLeaderEpoch | FencedStateEpoch => "NotLeaderOrFollowerException",
+            UnknownPartition => "UnknownTopicOrPartitionException",
+            GroupIdNotFound => "GroupIdNotFoundException",
+            UnknownServerError => "UnknownServerException",
+        },
     }
 }
 
-#[test]
-fn any_other_persister_error_is_an_unknown_server_error() {
-    let mut partition = SharePartition::new(ShareSettings::default(), 0);
-    let result = partition.initialize(Err(PersisterError::named("INVALID_REQUEST")), 0);
-    assert_eq!(result.map_err(exception_of), Err("UnknownServerException"));
+/// A write that the leader has no response to.
+struct Pending {
+    write: StateWrite,
+    /// `None` until it has reached the coordinator.
+    response: Option<Result<(), PersisterError>>,
 }
 
-/// The partition, its persister and the writes of the latest operation.
-struct Harness {
-    partition: SharePartition,
+impl Pending {
+    fn store(&mut self, persisted: &mut ShareState) -> Result<(), PersisterError> {
+        let store = || persisted.write(&self.write, ShareRules::Kafka44);
+        *self.response.get_or_insert_with(store)
+    }
+}
+
+/// The leader, the share coordinator, and the writes between them.
+struct Group {
+    settings: ShareSettings,
+    leader: SharePartition,
     persisted: ShareState,
-    writes: Vec<StateWrite>,
-    acquired: Vec<(i64, i64, u16)>,
+    pending: Vec<Pending>,
     now: TimeMs,
+    /// The results of the running operation.
+    acquired: Vec<(Offset, Offset, u16)>,
+    writes: Vec<State>,
 }
 
-fn settings_of(sequence: &Sequence, defects: ShareDefects) -> ShareSettings {
-    ShareSettings {
-        delivery_count_limit: sequence.max_delivery_count,
-        max_record_locks: sequence.max_in_flight,
-        record_lock_duration_ms: sequence.lock_ms,
-        defects,
-        ..ShareRules::Draft2024.settings()
-    }
-}
-
-impl Harness {
-    fn new(settings: ShareSettings, now: TimeMs) -> Harness {
-        Harness {
-            partition: SharePartition::new(settings, 0),
+impl Group {
+    fn new(sequence: &Sequence) -> Group {
+        let settings = ShareSettings {
+            delivery_count_limit: sequence.max_delivery_count,
+            max_record_locks: sequence.max_in_flight,
+            record_lock_duration_ms: sequence.lock_ms,
+            acquire_mode: sequence.acquire_mode,
+            ..ShareRules::Kafka44.settings()
+        };
+        Group {
+            settings,
+            leader: SharePartition::new(settings, 0),
             persisted: ShareState::initialized(0, 0),
-            writes: Vec::new(),
+            pending: Vec::new(),
+            now: TimeMs(0),
             acquired: Vec::new(),
-            now,
+            writes: Vec::new(),
         }
     }
 
-    /// Sends a write to the persister, and passes the result to the partition.
-    fn persist(&mut self, write: Option<StateWrite>, fails: bool) -> Result<(), ShareError> {
-        let Some(write) = write else { return Ok(()) };
-        let result = if fails {
-            Err(PersisterError::CoordinatorNotAvailable)
-        } else {
-            self.persisted.write(&write, ShareRules::Draft2024)
-        };
-        self.partition.complete_write(write.number, result.is_ok());
-        self.writes.push(write);
-        result.map_err(ShareError::Persister)
-    }
-
-    fn step(&mut self, op: &Op, settings: ShareSettings) -> Result<(), ShareError> {
-        let fails = !matches!(
-            op.persister_fails,
-            serde_json::Value::Null | serde_json::Value::Bool(false)
-        );
-        let member = op.member.as_deref().map_or(0, member_of);
+    /// Runs an operation, and returns its `result`.
+    fn apply(&mut self, op: &Op) -> Result<&'static str, ShareError> {
         match op.op.as_str() {
             "initialize" => {
-                let epoch = op.state_epoch.unwrap();
-                let batches: Vec<StateBatch> = op.state_batches.iter().map(state_batch).collect();
+                let (epoch, batches) = (op.state_epoch, decode(&op.state_batches));
                 self.persisted =
-                    ShareState::restored(epoch, 0, op.start_offset.unwrap(), 0, batches);
-                self.partition = SharePartition::new(settings, 0);
-                let read = match &op.error {
-                    Some(name) => Err(PersisterError::named(name)),
-                    None => Ok(&self.persisted),
-                };
-                self.partition.initialize(read, 0)
+                    ShareState::restored(epoch, 0, op.start_offset, UNKNOWN_COUNT, batches);
+                self.elect(op)?;
             }
-            "acquire" => {
-                let fetched: Vec<OffsetRange> =
-                    op.batches.iter().map(|batch| range_of(batch)).collect();
-                let acquired =
-                    self.partition
-                        .acquire(member, op.max_records.unwrap(), &fetched, self.now);
-                let triple = |got: &isrlab_sim::protocol::share::AcquiredRange| {
-                    (got.range.first, got.range.last, got.delivery_count)
-                };
-                self.acquired = acquired.iter().map(triple).collect();
-                Ok(())
-            }
+            "fail_over" => self.elect(op)?,
+            "alter" => self.persisted.alter(op.start_offset),
+            "acquire" => self.acquire(op),
             "acknowledge" => {
-                let types = |batch: &[serde_json::Value]| {
-                    batch[2]
-                        .as_array()
-                        .unwrap()
-                        .iter()
-                        .map(|id| id.as_i64().unwrap() as i8)
-                        .collect()
-                };
-                let acknowledged: Vec<AcknowledgeBatch> = op
-                    .batches
-                    .iter()
-                    .map(|batch| AcknowledgeBatch {
-                        range: range_of(batch),
-                        types: types(batch),
-                    })
-                    .collect();
-                let write = self.partition.acknowledge(member, &acknowledged)?;
-                self.persist(write, fails)
+                let batches = Vec::from_iter(op.batches.iter().map(|batch| AcknowledgeBatch {
+                    range: OffsetRange::new(batch.0, batch.1),
+                    types: batch.2.clone(),
+                }));
+                if let Some(write) = self.leader.acknowledge(op.member, &batches)? {
+                    return self.send(write, op);
+                }
             }
             "release_acquired_records" => {
-                let write = self.partition.release_member(member);
-                self.persist(write, fails)
-            }
-            "lock_timeout" => {
-                self.now += op.ms.unwrap();
-                while let Some(write) = self.partition.expire_lock(self.now) {
-                    // No client receives the error of a write that a timeout caused.
-                    let _ = self.persist(Some(write), fails);
+                if let Some(write) = self.leader.release_member(op.member) {
+                    return self.send(write, op);
                 }
-                Ok(())
             }
-            "update_cache_and_offsets" => {
-                self.partition.log_start_moved(op.log_start_offset.unwrap());
-                Ok(())
+            "update_cache_and_offsets" => self.leader.log_start_moved(op.log_start_offset),
+            // The remaining operations are not requests, so they return no error.
+            "lock_timeout" => {
+                self.now += op.ms;
+                while let Some(write) = self.leader.expire_lock(self.now) {
+                    _ = self.send(write, op);
+                }
+            }
+            "store_write" => _ = self.pending[op.index].store(&mut self.persisted),
+            "complete_write" => {
+                let pending = self.pending.remove(op.index);
+                _ = self.complete(pending, op);
             }
             other => panic!("unknown op {other}"),
         }
+        Ok("ok")
     }
-}
 
-fn quadruples(batches: &[StateBatch]) -> Vec<(i64, i64, i8, u16)> {
-    batches
-        .iter()
-        .map(|batch| {
-            (
-                batch.range.first,
-                batch.range.last,
-                batch.state.id(),
-                batch.delivery_count,
-            )
-        })
-        .collect()
-}
-
-/// Expands batches to single offsets, because persisters may merge neighbours differently.
-fn by_offset(batches: &[(i64, i64, i8, u16)]) -> Vec<(i64, i8, u16)> {
-    let each = |&(first, last, state, count): &(i64, i64, i8, u16)| {
-        (first..=last).map(move |offset| (offset, state, count))
-    };
-    batches.iter().flat_map(each).collect()
-}
-
-/// Drives one recorded sequence; returns how many ops were compared.
-fn run(sequence: &Sequence, defects: ShareDefects) -> usize {
-    let settings = settings_of(sequence, defects);
-    let mut harness = Harness::new(settings, sequence.start_time_ms);
-    for (index, op) in sequence.ops.iter().enumerate() {
-        harness.writes.clear();
-        harness.acquired.clear();
-        let result = harness.step(op, settings);
-        compare(
-            &format!("{}, op {index} ({})", sequence.name, op.op),
-            op,
-            result,
-            &harness,
-        );
+    fn elect(&mut self, op: &Op) -> Result<(), ShareError> {
+        let epoch = self.leader.epochs().0 + 1;
+        self.leader = SharePartition::new(self.settings, epoch);
+        let read = match &op.error {
+            Some(name) => Err(PersisterError::named(name)),
+            None => self.persisted.read(epoch),
+        };
+        self.leader.initialize(read, 0)
     }
-    sequence.ops.len()
-}
 
-fn compare(context: &str, op: &Op, result: Result<(), ShareError>, harness: &Harness) {
-    let (expect, partition) = (&op.expect, &harness.partition);
-    match expect.result.as_str() {
-        "ok" => assert_eq!(result, Ok(()), "{context}: result"),
-        "error" => assert_eq!(
-            result.map_err(exception_of),
-            Err(expect.exception.as_deref().unwrap()),
-            "{context}: result"
-        ),
-        // The recorded code threw a `NullPointerException`. The request must fail and change
-        // nothing.
-        "thrown" => assert!(result.is_err(), "{context}: result"),
-        other => panic!("{context}: result {other}"),
-    }
-    if let Some(acquired) = &expect.acquired {
-        let count: i64 = harness
-            .acquired
-            .iter()
-            .map(|(first, last, _)| last - first + 1)
-            .sum();
-        assert_eq!(
-            (&harness.acquired, Some(count)),
-            (acquired, expect.count),
-            "{context}: acquired"
-        );
-    }
-    let spso = partition.start_offset();
-    let in_flight = partition.end_offset() > spso;
-    // SPEO was recorded inclusive while something is in flight.
-    let speo = partition.end_offset() - i64::from(in_flight);
-    assert_eq!(
-        (harness.now, spso, speo),
-        (expect.now_ms, expect.spso, expect.speo),
-        "{context}: time, SPSO, SPEO"
-    );
-    assert_eq!(
-        partition.status().name(),
-        expect.partition_state,
-        "{context}: state of the partition"
-    );
-    let mut offsets = BTreeMap::new();
-    for (range, record) in partition.runs() {
-        for offset in range.first.max(spso)..=range.last {
-            let member = if record.member == 0 {
-                String::new()
-            } else {
-                format!("m{}", record.member)
-            };
-            offsets.insert(
-                offset,
-                (
-                    record.state.name().to_owned(),
-                    record.delivery_count,
-                    member,
-                ),
-            );
+    /// Like a run, it passes only the offsets from the fetch offset on.
+    fn acquire(&mut self, op: &Op) {
+        let range = |batch: &RequestBatch| OffsetRange::new(batch.0.max(op.fetch_offset), batch.1);
+        let fetched = Vec::from_iter(op.batches.iter().map(range));
+        for got in self
+            .leader
+            .acquire(op.member, op.max_records, &fetched, self.now)
+        {
+            self.acquired
+                .push((got.range.first, got.range.last, got.delivery_count));
         }
     }
-    assert_eq!(offsets, expect.offsets, "{context}: records");
-    assert_eq!(
-        partition.delivery_complete_count(),
-        expect.terminal_count,
-        "{context}: delivery complete count"
-    );
-    assert_eq!(
-        partition.next_fetch_offset(),
-        expect.next_fetch_offset,
-        "{context}: next fetch offset"
-    );
-    assert_eq!(
-        partition.can_acquire(),
-        expect.can_acquire_records,
-        "{context}: can acquire"
-    );
-    let writes: Vec<_> = harness
-        .writes
-        .iter()
-        .map(|write| {
-            (
-                write.state_epoch,
-                write.start_offset,
-                quadruples(&write.batches),
-            )
-        })
-        .collect();
-    let expected: Vec<_> = expect
-        .writes
-        .iter()
-        .map(|write| {
-            (
-                write.state_epoch,
-                write.start_offset,
-                write.state_batches.clone(),
-            )
-        })
-        .collect();
-    assert_eq!(writes, expected, "{context}: what is written");
-    assert_eq!(
-        (
-            harness.persisted.start_offset(),
-            by_offset(&quadruples(harness.persisted.batches()))
-        ),
-        (
-            expect.persisted.start_offset,
-            by_offset(&expect.persisted.state_batches)
-        ),
-        "{context}: what is persisted"
-    );
+
+    fn send(&mut self, write: StateWrite, op: &Op) -> Result<&'static str, ShareError> {
+        self.writes.push(State {
+            state_epoch: write.state_epoch,
+            start_offset: write.start_offset,
+            delivery_complete_count: write.delivery_complete_count,
+            state_batches: encode(&write.batches),
+        });
+        let pending = Pending {
+            write,
+            response: None,
+        };
+        if op.persister_waits {
+            self.pending.push(pending);
+            return Ok("pending");
+        }
+        self.complete(pending, op).map_err(ShareError::Persister)?;
+        Ok("ok")
+    }
+
+    fn complete(&mut self, mut pending: Pending, op: &Op) -> Result<(), PersisterError> {
+        let response = if op.persister_fails {
+            Err(PersisterError::CoordinatorNotAvailable)
+        } else {
+            pending.store(&mut self.persisted)
+        };
+        if pending.write.leader_epoch == self.leader.epochs().0 {
+            self.leader
+                .complete_write(pending.write.number, response.is_ok());
+        }
+        response
+    }
+
+    fn step(&mut self, op: &Op) -> Outcome {
+        let result = self.apply(op).unwrap_or_else(exception_of);
+        let (leader, summary) = (&self.leader, self.persisted.summary());
+        let records = leader.runs().flat_map(|(run, it)| {
+            (run.first..=run.last).map(|at| (at, it.state.id(), it.delivery_count, it.member))
+        });
+        Outcome {
+            result: result.to_owned(),
+            acquired: std::mem::take(&mut self.acquired),
+            writes: std::mem::take(&mut self.writes),
+            partition_state: leader.status().name().to_owned(),
+            spso: leader.start_offset(),
+            speo: (leader.end_offset() - 1).max(leader.start_offset()),
+            delivery_complete_count: leader.delivery_complete_count(),
+            next_fetch_offset: leader.next_fetch_offset(),
+            can_acquire_records: leader.can_acquire(),
+            records: records.collect(),
+            persisted: State {
+                state_epoch: summary.state_epoch,
+                start_offset: summary.start_offset,
+                delivery_complete_count: summary.delivery_complete_count,
+                state_batches: encode(self.persisted.batches()),
+            },
+        }
+    }
 }
 
-fn sequences_of(folder: &Path) -> (usize, Vec<Sequence>) {
-    let mut sequences = Vec::new();
-    let files = vectors::for_each(folder, |_, sequence| sequences.push(sequence));
-    (files, sequences)
+impl Outcome {
+    /// Drops the records that need not be stored: those that wait for their first delivery, and
+    /// terminal ones below the start offset.
+    fn normalized(mut self) -> Outcome {
+        self.records.retain(|&(offset, state, deliveries, _)| {
+            if state_of(state).is_terminal() {
+                offset >= self.spso
+            } else {
+                deliveries > 0
+            }
+        });
+        self
+    }
+
+    /// Names the invariant that this state violates, if any. `start_before` is the same leader's
+    /// start offset before the operation.
+    fn violation(&self, start_before: Option<Offset>) -> Option<&'static str> {
+        let mut deleted = self.records.iter().filter(|record| record.0 < self.spso);
+        if self.partition_state == "FAILED" {
+            None
+        } else if start_before.is_some_and(|before| self.spso < before) {
+            Some("the start offset moves back")
+        } else if self.acquired.iter().any(|range| range.0 < self.spso) {
+            Some("a deleted record is acquired")
+        } else if deleted.any(|record| state_of(record.1) == RecordState::Available) {
+            Some("a deleted record is available")
+        } else if self.next_fetch_offset < self.spso {
+            Some("the next fetch offset is deleted")
+        } else {
+            None
+        }
+    }
 }
 
-/// Runs all sequences without quirks; returns (files, sequences, ops).
-fn run_folder(folder: &Path) -> (usize, usize, usize) {
-    let (files, sequences) = sequences_of(folder);
-    let plain = |sequence: &&Sequence| sequence.quirks.iter().all(|quirk| quirk == "thrown_npe");
-    let matched: Vec<&Sequence> = sequences.iter().filter(plain).collect();
-    let ops = matched
-        .iter()
-        .map(|sequence| run(sequence, ShareDefects::default()))
-        .sum();
-    (files, matched.len(), ops)
+fn assert_equal(outcome: Outcome, mut expected: Outcome, context: &str) {
+    if expected.partition_state == "FAILED" {
+        // Kafka discards such a leader, so its offsets mean nothing.
+        let failure = |it: Outcome| (it.result, it.partition_state, it.acquired, it.writes);
+        return assert_eq!(failure(outcome), failure(expected), "{context}");
+    }
+    // Kafka throws this for some invalid acknowledgements. Any error will do.
+    if expected.result == "NullPointerException" && outcome.result.ends_with("Exception") {
+        expected.result.clone_from(&outcome.result);
+    }
+    assert_eq!(outcome.normalized(), expected.normalized(), "{context}");
+}
+
+/// Compares a sequence up to the first invariant that Kafka violates. isrlab must keep the
+/// invariants to the end. Returns the number of equal operations, and Kafka's violation.
+fn compare(sequence: &Sequence) -> (usize, Option<&'static str>) {
+    let mut group = Group::new(sequence);
+    let (mut equal, mut violation) = (0, None);
+    for (index, op) in sequence.ops.iter().enumerate() {
+        if violation.is_some() && op.op.ends_with("_write") && op.index >= group.pending.len() {
+            continue; // Only Kafka has sent this write.
+        }
+        let context = format!("{}, op {index} ({})", sequence.name, op.op);
+        if violation.is_none() && op.op == "update_cache_and_offsets" {
+            let stalls = op.expect.next_fetch_offset < op.log_start_offset;
+            assert_eq!(
+                group.leader.stalls_in_kafka(op.log_start_offset),
+                stalls,
+                "{context}"
+            );
+        }
+        let has_same_leader = !matches!(op.op.as_str(), "initialize" | "fail_over");
+        let start_before = has_same_leader.then(|| group.leader.start_offset());
+        let outcome = group.step(op);
+        assert_eq!(outcome.violation(start_before), None, "{context}");
+        violation = violation.or(op.expect.violation(start_before));
+        if violation.is_none() {
+            assert_equal(outcome, op.expect.clone(), &context);
+            equal += 1;
+        }
+    }
+    (equal, violation)
+}
+
+/// Returns the numbers of files, sequences and equal operations, and how often Kafka violates each
+/// invariant.
+fn run_folder(folder: &Path) -> ((usize, usize, usize), Vec<(&'static str, usize)>) {
+    let (mut sequences, mut ops, mut violations) = (0, 0, BTreeMap::new());
+    let files = vectors::for_each(folder, |_, sequence| {
+        let (equal, violation) = compare(&sequence);
+        sequences += 1;
+        ops += equal;
+        if let Some(violation) = violation {
+            *violations.entry(violation).or_default() += 1;
+        }
+    });
+    ((files, sequences, ops), Vec::from_iter(violations))
 }
 
 #[test]
 fn share_vectors_of_the_project() {
-    // The counts are those of the recordings: a file that went missing is noticed.
+    let (counts, violations) = run_folder(&vectors::project_folder("share"));
+    assert_eq!(counts, (3, 478, 21_901));
     assert_eq!(
-        run_folder(&vectors::project_folder("share")),
-        (4, 145, 4_881)
+        violations,
+        [
+            ("a deleted record is acquired", 26),
+            ("a deleted record is available", 1),
+            ("the next fetch offset is deleted", 12),
+            ("the start offset moves back", 6)
+        ]
     );
 }
 
 #[test]
-#[ignore = "needs a folder of recordings in SHARE_VECTORS"]
+#[ignore = "needs a folder of recordings in SHARE_VECTORS; `.ci/full recorder` runs it"]
 fn share_vectors_of_the_folder_named_by_share_vectors() {
-    vectors::run_named_by("SHARE_VECTORS", run_folder);
+    vectors::run_named_by("SHARE_VECTORS", |folder| {
+        let (counts, violations) = run_folder(folder);
+        eprintln!("in Kafka: {violations:?}");
+        counts
+    });
 }
 
+/// Kafka 4.4 still has this part of KAFKA-19859, so its recordings test the switch.
 #[test]
-fn a_missing_group_is_an_invalid_request() {
-    let (_, sequences) = sequences_of(&vectors::project_folder("share"));
-    let mut partition = SharePartition::new(settings_of(&sequences[0], ShareDefects::default()), 0);
-    let result = partition.initialize(Err(PersisterError::named("GROUP_ID_NOT_FOUND")), 0);
-    assert_eq!(result.map_err(exception_of), Err("InvalidRequestException"));
-}
-
-/// The switches show the recorded defects, state by state.
-#[test]
-fn share_vectors_of_the_defects() {
-    let moves_back = ShareDefects {
-        start_offset_moves_back: true,
-        ..ShareDefects::default()
-    };
-    let loses = ShareDefects {
-        loses_acquired_at_failover: true,
-        ..ShareDefects::default()
-    };
-    let cases = [
-        ("lso-beyond-end-acquired-release", moves_back),
-        ("lso-beyond-end-acquired-timeout", moves_back),
-        ("lso-onto-acknowledged", moves_back),
-        ("failover", loses),
-        ("init-persisted-hole", loses),
-    ];
-    let (_, sequences) = sequences_of(&vectors::project_folder("share"));
-    for (name, defects) in cases {
-        let sequence = sequences
-            .iter()
-            .find(|sequence| sequence.name == name)
-            .expect(name);
-        run(sequence, defects);
-    }
-}
-
-/// Without defects, the invariants hold in all sequences, even where the recorded code has a bug.
-#[test]
-fn invariants_hold_in_sequences_with_quirks() {
-    let (_, sequences) = sequences_of(&vectors::project_folder("share"));
-    let mut ops = 0;
-    for sequence in &sequences {
-        let mut harness = Harness::new(
-            settings_of(sequence, ShareDefects::default()),
-            sequence.start_time_ms,
-        );
-        let mut before = 0;
-        for (index, op) in sequence.ops.iter().enumerate() {
-            // The operation may fail.
-            let _ = harness.step(op, settings_of(sequence, ShareDefects::default()));
-            let context = format!("{}, op {index} ({})", sequence.name, op.op);
-            let partition = &harness.partition;
-            let (start, end) = (partition.start_offset(), partition.end_offset());
-            if op.op != "initialize" {
-                assert!(
-                    start >= before,
-                    "{context}: the start offset moved back from {before} to {start}"
-                );
+fn the_defect_moves_the_start_offset_back_as_kafka_does() {
+    let mut sequences = 0;
+    vectors::for_each(
+        &vectors::project_folder("share"),
+        |_, sequence: Sequence| {
+            if sequence.name.starts_with("lso-beyond-end-acquired") {
+                let mut group = Group::new(&sequence);
+                group.settings.defects.start_offset_moves_back = true;
+                for op in &sequence.ops {
+                    assert_equal(group.step(op), op.expect.clone(), &sequence.name);
+                }
+                sequences += 1;
             }
-            before = start;
-            assert!(
-                end >= start,
-                "{context}: the end offset {end} is below the start offset {start}"
-            );
-            for offset in start..end {
-                assert!(
-                    partition.record(offset).is_some(),
-                    "{context}: offset {offset} is not in flight"
-                );
-            }
-            let first = partition.record(start);
-            assert!(
-                first.is_none_or(|record| !record.is_settled()),
-                "{context}: terminal at the start offset"
-            );
-            assert!(
-                (start..=end).contains(&partition.next_fetch_offset()),
-                "{context}: next fetch offset"
-            );
-            ops += 1;
-        }
-    }
-    assert_eq!((sequences.len(), ops), (171, 5_075));
+        },
+    );
+    assert_eq!(sequences, 3);
 }

@@ -383,7 +383,6 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
         settings: Settings::default().with("share.acquire.mode", mode),
         name: "s".into(),
         topic: Some("a".into()),
-        rules: profile.share.is_none().then_some(GroupRules::Draft2024),
         members: random.maybe(2, &[2, 4]),
         fetch_interval: random.maybe(2, &[500, 2_000]).map(Duration::from_millis),
         process_time: Vec::from_iter(random.maybe(2, &[Duration::from_millis(700)])),

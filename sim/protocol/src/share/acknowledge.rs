@@ -96,23 +96,20 @@ impl SharePartition {
     fn batches_of(&self, range: OffsetRange) -> Result<Vec<Offset>, ShareError> {
         let begins_before_start = range.first < self.start_offset;
         let past_end = begins_before_start && range.last >= self.end_offset;
-        let from = self
-            .batches
-            .range(..=range.first)
-            .next_back()
-            .or_else(|| {
-                if begins_before_start {
-                    self.batches.range(..=self.start_offset).next_back()
-                } else {
-                    None
-                }
-            })
+        let stored = |keys| {
+            self.batches
+                .range(keys)
+                .filter(|(_, batch)| !batch.is_gap())
+        };
+        let floor = |offset| stored(Offset::MIN..=offset).next_back();
+        let from = floor(range.first)
+            .or_else(|| floor(self.start_offset).filter(|_| begins_before_start))
             .ok_or(if past_end {
                 ShareError::InvalidRequest
             } else {
                 ShareError::InvalidRecordState
             })?;
-        let overlapping = self.batches.range(*from.0..=range.last);
+        let overlapping = stored(*from.0..=range.last);
         let (_, last) = overlapping.clone().next_back().unwrap_or(from);
         if range.last > last.range.last {
             return Err(ShareError::InvalidRequest);

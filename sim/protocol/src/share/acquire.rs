@@ -41,8 +41,16 @@ impl Fetch<'_> {
         }
     }
 
-    fn add(&mut self, range: OffsetRange, delivery_count: u16) {
+    /// Adds acquired records. With `may_merge`, they extend the last range if they continue it.
+    fn add(&mut self, range: OffsetRange, delivery_count: u16, may_merge: bool) {
         self.wanted -= range.len();
+        if may_merge
+            && let Some(last) = self.acquired.last_mut()
+            && (last.range.last + 1, last.delivery_count) == (range.first, delivery_count)
+        {
+            last.range.last = range.last;
+            return;
+        }
         self.acquired.push(AcquiredRange {
             range,
             delivery_count,
@@ -75,7 +83,8 @@ impl SharePartition {
     ///
     /// `max_records` is a soft limit unless the mode is [`AcquireMode::RecordLimit`], because a
     /// batch is not split. Offsets between the in-flight records and the first fetched one hold no
-    /// records (compaction, transactions). They are archived, or skipped if nothing is in flight.
+    /// records (compaction, transactions). They get no state, so they count as lag until the start
+    /// offset passes them.
     pub fn acquire_within(
         &mut self,
         member: MemberId,
@@ -96,6 +105,10 @@ impl SharePartition {
             match self.free_locks() {
                 // Records in flight can still be delivered again.
                 ..=0 => fetch.span.last = fetch.span.last.min(self.end_offset - 1),
+                // Kafka counts one record in flight if it stores only deleted ones.
+                free @ 2.. if self.start_offset == self.end_offset && !self.batches.is_empty() => {
+                    fetch.wanted = fetch.wanted.min(free - 1);
+                }
                 free => fetch.wanted = fetch.wanted.min(free),
             }
         }
@@ -103,10 +116,12 @@ impl SharePartition {
             && fetch.wanted > 0
             && fetch.span.first <= fetch.span.last
         {
+            let end_offset = self.end_offset;
             self.archive_absent(fetch.span.first);
             self.acquire_again(&mut fetch);
-            if fetch.wanted > 0 && fetch.span.last >= self.end_offset {
-                self.acquire_new(&mut fetch);
+            self.acquire_new(&mut fetch);
+            if let (Some(_), Some(last)) = (self.gap_search, fetch.acquired.last()) {
+                self.gap_search = Some(last.range.last + 1).filter(|&next| next < end_offset);
             }
         }
         fetch.acquired
@@ -172,15 +187,10 @@ impl SharePartition {
     }
 
     /// Splits the in-flight batch that starts at `key` after the wanted records, so that the fetch
-    /// does not acquire all of it. Applies only to a gap in the persisted state, whose records are
-    /// available and have a delivery count of 0.
+    /// does not acquire all of it. Applies only to a gap in the persisted state.
     fn cut_undelivered(&mut self, key: Offset, fetch: &Fetch<'_>) {
         let batch = &self.batches[&key];
-        let gap = batch.shared().filter(|record| {
-            self.settings.rules.acquires_gaps_like_new_records()
-                && record.is_available()
-                && record.delivery_count == 0
-        });
+        let gap = batch.shared().filter(|_| batch.is_gap());
         let (Some(&record), end) = (gap, batch.range.last) else {
             return;
         };
@@ -228,7 +238,8 @@ impl SharePartition {
                 }
             }
             *record = Record::acquired(fetch.member, record.delivery_count + 1, lock);
-            fetch.add(run, record.delivery_count);
+            let may_merge = count > 0 && settings.rules.merges_acquired_ranges();
+            fetch.add(run, record.delivery_count, may_merge);
             lock.number = Lock::next_number(lock_count);
             count += run.len();
             if is_alone || count >= limit {
@@ -237,25 +248,27 @@ impl SharePartition {
         }
     }
 
-    /// Acquires the fetched records beyond the end offset
+    /// Acquires the fetched records that follow those in flight
     /// (`SharePartition.acquireNewBatchRecords`). The whole last batch becomes in flight, even if
     /// the member gets only a part of it.
     fn acquire_new(&mut self, fetch: &mut Fetch<'_>) {
-        let first = fetch.span.first.max(self.end_offset);
+        let preceding = self.batches.range(..=fetch.span.last).next_back();
+        let first = fetch
+            .span
+            .first
+            .max(preceding.map_or(0, |(_, batch)| batch.range.last + 1));
+        if fetch.wanted <= 0 || first > fetch.span.last {
+            return;
+        }
         let last = fetch.last_wanted(first, fetch.span.last);
-        if first > self.end_offset {
-            if self.end_offset > self.start_offset {
-                let absent = OffsetRange::new(self.end_offset, first - 1);
-                self.insert(absent, Record::unowned(RecordState::Archived, 0));
-            } else {
-                self.start_offset = first;
-            }
+        if self.batches.is_empty() {
+            self.start_offset = first;
         }
         self.insert(
             OffsetRange::new(first, last),
             Record::unowned(RecordState::Available, 0),
         );
-        self.end_offset = last + 1;
+        self.end_offset = self.end_offset.max(last + 1);
         self.acquire_batch(first, false, fetch);
     }
 }

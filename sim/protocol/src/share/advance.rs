@@ -13,7 +13,7 @@ impl SharePartition {
     /// above the start offset.
     ///
     /// Available records below it are archived and not counted. Acquired ones stay until their
-    /// member releases them. Nothing is written. In released versions the start offset passes
+    /// member releases them. Nothing is written. The start offset passes
     /// terminal records only after the next write (`SharePartition.updateCacheAndOffsets`).
     pub fn log_start_moved(&mut self, log_start: Offset) {
         if log_start <= self.start_offset {
@@ -25,17 +25,26 @@ impl SharePartition {
                 batch.split(lock_count);
             }
             let deleted = batch.runs_mut().filter(|(run, _)| run.last < log_start);
-            for (_, record) in deleted.filter(|(_, record)| record.is_available()) {
+            for (_, record) in deleted.filter(|(_, record)| record.state == RecordState::Available)
+            {
                 record.state = RecordState::Archived;
+                // If its release is still being written, only a record with a lock returns to its
+                // member when that write fails.
+                if !self.settings.defects.keeps_expired_locks {
+                    record.lock = None;
+                }
             }
         }
         self.start_offset = log_start;
         self.end_offset = self.end_offset.max(log_start);
-        if !self.settings.defects.start_offset_moves_back
-            && !self.settings.rules.stops_at_new_log_start()
-        {
-            self.advance_start();
-        }
+        self.gap_search = self.gap_search.filter(|_| log_start < self.end_offset);
+    }
+
+    /// Whether this new log start offset would stall a leader of Kafka 4.4, which is not simulated.
+    /// If deleted offsets had no persisted state when that leader took over, it keeps fetching them.
+    pub fn stalls_in_kafka(&self, log_start: Offset) -> bool {
+        let mut deleted = self.batches.range(..log_start);
+        log_start < self.end_offset && deleted.any(|(_, batch)| batch.is_gap())
     }
 
     /// Advances the start offset over terminal records, and drops the batches that are no longer
@@ -43,6 +52,16 @@ impl SharePartition {
     pub(super) fn advance_start(&mut self) {
         if self.settings.defects.start_offset_moves_back {
             self.search_start_from_oldest();
+        } else if self.start_offset == self.end_offset
+            && self
+                .batches
+                .values()
+                .next_back()
+                .is_some_and(|batch| batch.shared().is_none())
+        {
+            // Kafka looks for the start offset in this split batch, fails, and keeps the deleted
+            // records (`SharePartition.canMoveStartOffset`).
+            return;
         } else if !self.waits_for_deleted_records() {
             self.start_offset = self.end_of_settled(self.start_offset);
         }
@@ -58,13 +77,12 @@ impl SharePartition {
         });
     }
 
-    /// Whether the start offset must stay because a member still holds deleted records.
+    /// Whether the start offset must stay because a member still holds deleted records
+    /// (`SharePartition.findLastOffsetAcknowledgedAndMetadata`).
     fn waits_for_deleted_records(&self) -> bool {
-        self.settings.rules.waits_for_deleted_records()
-            && self
-                .runs()
-                .take_while(|(run, _)| run.first < self.start_offset)
-                .any(|(_, record)| is_held(record))
+        self.runs()
+            .take_while(|(run, _)| run.first < self.start_offset)
+            .any(|(_, record)| is_held(record))
     }
 
     /// Returns the first offset at or above `from` that is not settled, at most the end offset.
@@ -79,6 +97,7 @@ impl SharePartition {
         for (run, record) in self
             .batches
             .range(first..)
+            .take_while(|(_, batch)| self.gap_search.is_none_or(|at| batch.range.last < at))
             .flat_map(|(_, batch)| batch.runs())
         {
             if run.last < at {

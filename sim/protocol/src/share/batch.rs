@@ -39,6 +39,13 @@ impl Batch {
         }
     }
 
+    /// Whether it stands for offsets that have no persisted state, and that this leader has not
+    /// delivered. Kafka stores no batch for them.
+    pub(super) fn is_gap(&self) -> bool {
+        self.shared()
+            .is_some_and(|record| record.is_available() && record.delivery_count == 0)
+    }
+
     pub(super) fn record(&self, offset: Offset) -> &Record {
         match &self.records {
             Records::Shared(record) => record,

@@ -3,6 +3,8 @@
 //! A record is *terminal* if it is Acknowledged or Archived. The *state epoch* rises whenever the
 //! group's offset is altered or deleted.
 
+use std::ops::Range;
+
 use super::record::{OffsetRange, RecordState};
 use super::rules::ShareRules;
 use crate::Offset;
@@ -52,6 +54,8 @@ pub enum PersisterError {
     CoordinatorNotAvailable,
     /// `UNKNOWN_TOPIC_OR_PARTITION` (3): the coordinator has no state for the partition.
     UnknownPartition,
+    /// `GROUP_ID_NOT_FOUND` (69).
+    GroupIdNotFound,
     /// `UNKNOWN_SERVER_ERROR` (−1). The leader turns every other error into it, such as
     /// `INVALID_REQUEST` (`SharePartition.fetchPersisterError`).
     UnknownServerError,
@@ -66,7 +70,8 @@ impl PersisterError {
             "NOT_COORDINATOR" | "COORDINATOR_NOT_AVAILABLE" | "COORDINATOR_LOAD_IN_PROGRESS" => {
                 Self::CoordinatorNotAvailable
             }
-            "GROUP_ID_NOT_FOUND" | "UNKNOWN_TOPIC_OR_PARTITION" => Self::UnknownPartition,
+            "GROUP_ID_NOT_FOUND" => Self::GroupIdNotFound,
+            "UNKNOWN_TOPIC_OR_PARTITION" => Self::UnknownPartition,
             _ => Self::UnknownServerError,
         }
     }
@@ -78,6 +83,7 @@ impl PersisterError {
             PersisterError::FencedStateEpoch => 124,
             PersisterError::CoordinatorNotAvailable => 15,
             PersisterError::UnknownPartition => 3,
+            PersisterError::GroupIdNotFound => 69,
             PersisterError::UnknownServerError => -1,
         }
     }
@@ -169,8 +175,9 @@ impl ShareState {
         }
     }
 
-    /// Applies a leader's write. New batches override old ones, and offsets below the start offset
-    /// are dropped.
+    /// Applies a leader's write. Each offset keeps the higher delivery count, or at equal counts the
+    /// state with the higher id (`PersisterStateBatchCombiner`). Offsets below the start offset are
+    /// dropped.
     ///
     /// # Errors
     /// If the leader epoch or the state epoch is fenced. Nothing changes then.
@@ -188,7 +195,7 @@ impl ShareState {
         }
         (self.start_offset, self.delivery_complete_count) = progress;
         for batch in &write.batches {
-            overlay(&mut self.batches, *batch);
+            combine(&mut self.batches, *batch);
         }
         self.batches
             .retain(|batch| batch.range.last >= self.start_offset);
@@ -208,10 +215,28 @@ impl ShareState {
     }
 }
 
+/// Inserts `new`, except where an old batch has priority.
+fn combine(batches: &mut Vec<StateBatch>, new: StateBatch) {
+    let priority = |batch: &StateBatch| (batch.delivery_count, batch.state.id());
+    let kept: Vec<StateBatch> = batches[overlapping(batches, new.range)]
+        .iter()
+        .filter(|old| priority(old) > priority(&new))
+        .copied()
+        .collect();
+    for batch in [new].into_iter().chain(kept) {
+        overlay(batches, batch);
+    }
+}
+
+/// Returns the indices of the batches that overlap `range`.
+fn overlapping(batches: &[StateBatch], range: OffsetRange) -> Range<usize> {
+    let start = batches.partition_point(|old| old.range.last < range.first);
+    start..batches.partition_point(|old| old.range.first <= range.last)
+}
+
 /// Inserts `new`, and trims the batches that it overlaps.
 fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
-    let start = batches.partition_point(|old| old.range.last < new.range.first);
-    let end = batches.partition_point(|old| old.range.first <= new.range.last);
+    let Range { start, end } = overlapping(batches, new.range);
     let part = |old: &StateBatch, first, last| {
         let range = OffsetRange::new(first, last);
         (first <= last).then_some(StateBatch { range, ..*old })

@@ -1,6 +1,6 @@
 //! The settings of share partitions, and their rules by Kafka version.
 //!
-//! They follow the sources of 4.0.2, 4.1.2, 4.2.1 and 4.3.1, and the compiled classes of 4.4.0.
+//! They follow the sources of 4.0.2, 4.1.2, 4.2.1 and 4.3.1, and recordings of 4.4.0.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,8 @@ use crate::value::{As, Millis};
 pub struct ShareDefects {
     /// KAFKA-19859, fixed in 4.2: after the log start offset has passed acquired records, their
     /// release moves the start offset back, because the search begins at the oldest in-flight
-    /// record.
+    /// record. Kafka 4.4 still does that if the log start offset has passed all records in flight,
+    /// which is not simulated.
     pub start_offset_moves_back: bool,
     /// KAFKA-18494, fixed in 4.1: a new leader skips the offsets that were acquired when the old one
     /// failed, because they were not persisted. They are never delivered again.
@@ -65,18 +66,15 @@ impl ShareSettings {
 }
 
 impl Default for ShareSettings {
-    /// Kafka's defaults of October 2024.
+    /// The defaults of Kafka 4.4.
     fn default() -> Self {
-        ShareRules::Draft2024.settings()
+        ShareRules::Kafka44.settings()
     }
 }
 
 named_enum! {
     /// The rules of share groups in one Kafka version. A later version compares as greater.
     pub enum ShareRules: "share rules" {
-        /// Kafka's development branch of October 2024 without its defects, and with the lag of
-        /// KIP-1226. A fetch ends after `max.poll.records`, even within a batch.
-        Draft2024 = "2024",
         /// Early access.
         Kafka40 = "4.0",
         /// Preview.
@@ -133,48 +131,10 @@ impl ShareRules {
         }
     }
 
-    /// Whether a fetch reads the producers' batches whole, up to [`Self::partition_max_bytes`]
-    /// (`DelayedShareFetch`). Otherwise it reads `max.poll.records` single records.
-    pub fn fetches_whole_batches(self) -> bool {
-        self >= Self::Kafka40
-    }
-
-    /// Whether a member acknowledges a poll in one request, and merges neighbouring records of the
-    /// same type (`Acknowledgements.getAcknowledgementBatches`). Otherwise each acquired range has
-    /// its own request.
-    pub fn merges_acknowledgements(self) -> bool {
-        self >= Self::Kafka40
-    }
-
-    /// Whether the leader notices deleted records only when it tries to read them
-    /// (`ShareFetchUtils.processFetchResponse`). Otherwise it notices them immediately.
-    pub fn notices_deletion_by_fetch(self) -> bool {
-        self >= Self::Kafka40
-    }
-
-    /// Whether the start offset stays at a new log start until the next state write, even if the
-    /// records there are acknowledged or archived (`SharePartition.updateCacheAndOffsets`).
-    pub(super) fn stops_at_new_log_start(self) -> bool {
-        self >= Self::Kafka40
-    }
-
-    /// Whether the start offset stays while a member holds deleted records
-    /// (`SharePartition.findLastOffsetAcknowledgedAndMetadata`, 4.2).
-    pub(super) fn waits_for_deleted_records(self) -> bool {
-        self >= Self::Kafka40
-    }
-
-    /// Whether a fetch applies its record limit within a gap, as it does for new records
-    /// (`SharePartition.acquire`). Otherwise it acquires the whole gap. A gap is a range of
-    /// in-flight offsets for which the share coordinator has persisted no state.
-    pub(super) fn acquires_gaps_like_new_records(self) -> bool {
-        self >= Self::Kafka40
-    }
-
     /// Whether the share coordinator stores the delivery complete count, so that the group
     /// coordinator can report a lag (KIP-1226, 4.2).
     pub fn reports_lag(self) -> bool {
-        !matches!(self, Self::Kafka40 | Self::Kafka41)
+        self >= Self::Kafka42
     }
 
     /// Whether a fetch tells the leader `max.poll.records`. In 4.0 only its size limits a fetch
@@ -187,7 +147,6 @@ impl ShareRules {
     /// on they have equal parts of `fetch.max.bytes` (`PartitionMaxBytesStrategy`).
     pub fn partition_max_bytes(self, settings: &ConsumerSettings, partitions: usize) -> u64 {
         match self {
-            Self::Draft2024 => u64::MAX,
             Self::Kafka40 => settings.max_partition_fetch_bytes.max(1),
             _ => (settings.fetch_max_bytes / partitions.max(1) as u64).max(1),
         }
@@ -197,7 +156,7 @@ impl ShareRules {
     /// member gets the partition that its id hashes to, and each other partition gets one member.
     pub fn members_per_partition(self, members: usize, partitions: usize) -> Option<usize> {
         match self {
-            Self::Draft2024 | Self::Kafka40 => Some(members),
+            Self::Kafka40 => Some(members),
             Self::Kafka41 => None,
             _ => Some(members.div_ceil(partitions)),
         }
@@ -212,6 +171,12 @@ impl ShareRules {
     /// batch (`SharePartition.lastOffsetAndMaxRecordsToAcquire`, 4.2). Before, one free lock is
     /// enough for a fetch of any size.
     pub(super) fn caps_fetch_by_locks(self) -> bool {
+        self >= Self::Kafka42
+    }
+
+    /// Whether neighbouring records of a split batch are returned as one range
+    /// (`ShareFetchUtils.accumulateAcquiredRecords`, 4.2).
+    pub(super) fn merges_acquired_ranges(self) -> bool {
         self >= Self::Kafka42
     }
 

@@ -60,10 +60,9 @@ impl ShareGroup {
         }
         let handled = cx.environment.machines[broker].occupy_handler(cx.now);
         let (mut done_at, mut is_stale) = (handled.unwrap_or(cx.now), false);
-        let merges = self.spec.settings.rules.merges_acknowledgements();
         for records in request
             .acknowledged
-            .chunk_by(|a, b| merges && a.partition == b.partition)
+            .chunk_by(|a, b| a.partition == b.partition)
         {
             let partition = self.partition(records[0].partition);
             if partition.find_leader(cx) == Some(broker) {

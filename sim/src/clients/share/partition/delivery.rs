@@ -27,8 +27,10 @@ impl Partition {
             return None;
         }
         self.awaits_reset = false;
-        let rules = self.spec.settings.rules;
-        if rules.notices_deletion_by_fetch() && self.leader.next_fetch_offset() < self.log_start() {
+        // The leader notices deleted records only when it tries to read them
+        // (`ShareFetchUtils.processFetchResponse`).
+        if self.leader.next_fetch_offset() < self.log_start() {
+            self.counts.stalls_in_kafka |= self.leader.stalls_in_kafka(self.log_start());
             self.leader.log_start_moved(self.log_start());
         }
         // After an unclean election this can be above the log's end. The group then waits, and skips
@@ -65,18 +67,8 @@ impl Partition {
         if count == 0 && response.bytes > 0 {
             return;
         }
-        let batch_last = |offset| {
-            if rules.fetches_whole_batches() {
-                records.batch(log.term, offset, end).end - 1
-            } else {
-                offset
-            }
-        };
-        let last = if rules.fetches_whole_batches() {
-            batch_last(from + count.max(1) - 1)
-        } else {
-            end.min(self.fetch_end(from)) - 1
-        };
+        let batch_last = |offset| records.batch(log.term, offset, end).end - 1;
+        let last = batch_last(from + count.max(1) - 1);
         let fetched = OffsetRange::new(from, last);
         let acquired =
             self.leader
@@ -105,25 +97,6 @@ impl Partition {
         self.trace("fetch", Some((member, (from, last))), cx);
         self.schedule_lock_check(cx.now);
         self.flush(cx);
-    }
-
-    /// Returns the exclusive end offset of a fetch that starts at `from` and covers
-    /// `max.poll.records` available records.
-    fn fetch_end(&self, from: Offset) -> Offset {
-        let skipped = self
-            .leader
-            .runs()
-            .filter(|(range, record)| range.last >= from && !record.is_available());
-        skipped.fold(
-            from + Offset::from(self.spec.max_records),
-            |to, (range, _)| {
-                if range.first < to {
-                    to + range.last + 1 - range.first.max(from)
-                } else {
-                    to
-                }
-            },
-        )
     }
 
     /// Releases the records of a member whose connection to a broker has closed.
@@ -165,11 +138,7 @@ impl Partition {
                     ACCEPT
                 };
                 match batches.last_mut() {
-                    Some(batch)
-                        if spec.settings.rules.merges_acknowledgements()
-                            && batch.range.last + 1 == offset
-                            && batch.types == [ack_type] =>
-                    {
+                    Some(batch) if batch.range.last + 1 == offset && batch.types == [ack_type] => {
                         batch.range.last = offset;
                     }
                     _ => batches.push(AcknowledgeBatch::all(offset, offset, ack_type)),

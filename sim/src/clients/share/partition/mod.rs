@@ -268,20 +268,12 @@ impl Partition {
             // The reset policy applies to the log at the time of the first fetch.
             self.read_state(cx);
         } else if self.log_start() > log_start {
-            self.notice_log_start(cx);
+            self.emit(SharePartitionEvent::Moved, cx);
         }
     }
 
     fn log_start(&self) -> Offset {
         self.log.start.max(self.moved_log_start)
-    }
-
-    /// Tells the leader the log start offset, unless it has to find out by a fetch.
-    fn notice_log_start(&mut self, cx: &mut ClientContext<'_>) {
-        if !self.spec.settings.rules.notices_deletion_by_fetch() {
-            self.leader.log_start_moved(self.log_start());
-        }
-        self.emit(SharePartitionEvent::Moved, cx);
     }
 
     /// Returns the lowest offset that may still be delivered, also after a failover or an alteration.
@@ -325,7 +317,7 @@ impl Partition {
         if !self.has_started {
             self.first_offset = self.leader.start_offset();
         }
-        self.notice_log_start(cx);
+        self.emit(SharePartitionEvent::Moved, cx);
     }
 
     /// Whether the group coordinator gets a response from the leader. The coordinator has no fixed
@@ -400,7 +392,7 @@ impl Partition {
             Step::FailOver => self.take_over(cx),
             Step::MoveLogStart(offset) => {
                 self.moved_log_start = self.moved_log_start.max(offset);
-                self.notice_log_start(cx);
+                self.emit(SharePartitionEvent::Moved, cx);
             }
             Step::Alter(offset) => {
                 self.persisted.alter(offset);
