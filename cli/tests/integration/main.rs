@@ -17,6 +17,7 @@ mod explore;
 mod facade;
 mod failover;
 mod folders;
+mod formulas;
 mod fuzz;
 mod guard;
 #[cfg(unix)]

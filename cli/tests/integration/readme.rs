@@ -124,7 +124,7 @@ fn the_guides_to_scenarios_and_their_gate_work() {
 
 #[test]
 fn the_guides_to_sweeps_and_searches_work() {
-    for guide in ["sweep", "fuzzing", "models", "own-rule"] {
+    for guide in ["sweep", "fuzzing", "models", "own-rule", "own-formula"] {
         // The test of the formula below runs the whole map.
         Reader::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
             .follow(&format!("docs/guides/{guide}.md"));

@@ -3,7 +3,7 @@
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, NoObserver, Observer};
+use isrlab_sim::event::{Drained, Event, NoObserver, Observer};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::summary::RunSummary;
 
@@ -359,4 +359,42 @@ holds = "start_offset == 1 && backlog == 0"
     for verdict in scenario.evaluate(&profile, &observer, &summary) {
         assert_eq!(verdict.status, Held, "{verdict:?}");
     }
+}
+
+#[test]
+fn a_rise_is_alone_unless_records_returned_to_the_backlog() {
+    let rises = |scenario: Scenario, formula| {
+        summary(&scenario, &mut NoObserver)
+            .lag
+            .formula(formula)
+            .rises
+    };
+    let crash = rises(scenario("mirror-rise"), "corrected-14112");
+    assert_eq!((crash.count, crash.alone, crash.max), (1, 0, 57));
+    let rewind = changed(
+        "share-offset-reset",
+        "[100] }",
+        "[0], \"process.time\" = \"1500ms\" }",
+    );
+    let rewind = rises(rewind.unwrap(), "kip-1226");
+    assert_eq!((rewind.count, rewind.alone, rewind.max), (1, 0, 100));
+    assert!(rises(scenario("share-lag-failed-writes"), "kip-1226").alone > 0);
+}
+
+#[test]
+fn reaching_zero_is_tested_only_once_the_backlog_is_gone() {
+    let drained = |scenario: Scenario| {
+        let lag = summary(&scenario, &mut NoObserver).lag;
+        [
+            "proposed-14112",
+            "corrected-14112",
+            "end-offsets",
+            "flushed",
+        ]
+        .map(|it| lag.formula(it).drained)
+    };
+    let (zero, one) = (Drained::Zero, Drained::Stays(1));
+    assert_eq!(drained(scenario("kafka-14112")), [one, zero, zero, one]);
+    let overloaded = changed("kafka-14112", ", until = \"25s\"", "").unwrap();
+    assert_eq!(drained(overloaded), [Drained::NotTested; 4]);
 }

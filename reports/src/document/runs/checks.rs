@@ -140,22 +140,26 @@ pub(crate) fn tally(
         total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
     });
     let untested_by_rules = untested_by_rules(results);
-    let untested = untested
+    let (excused, untested): (Vec<_>, Vec<_>) = untested
         .iter()
         .filter(|totals| !is_tested(results, totals[0]))
-        .map(|totals| {
+        .partition(|totals| totals.iter().any(|total| total.check.was_false));
+    let [excused, untested] = [excused, untested].map(|groups| {
+        let with_reasons = groups.into_iter().map(|totals| {
             let reasons = totals.iter().map(|total| match &*total.check.evidence {
                 premise if premise.starts_with(ONLY_IF) => NO_PREMISE,
                 reason => reason,
             });
             (reasons.unique().join(", or "), &totals[0].check.name)
         });
+        with_reasons.collect_vec()
+    });
     let describe = |(reason, names): (String, Vec<&String>)| match reason.as_str() {
         NOT_OBSERVED => format!("{} properties ({reason}; see checks.csv)", names.len()),
         NO_PREMISE if names.len() > NAMED_MAX => format!("{} guarantees ({reason})", names.len()),
         _ => format!("{} ({reason})", listed(names)),
     };
-    let untested = untested.collect_vec();
+    let excused = grouped(excused).into_iter().map(describe).join(", ");
     // An introductory example has room for a hint, but not for the names.
     let untested = if is_example && !untested.is_empty() {
         counted(untested.len(), "guarantee")
@@ -166,6 +170,7 @@ pub(crate) fn tally(
     let has_latest = results.plan.profiles.contains(&latest);
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
+        (!excused.is_empty()).then(|| format!("Did not hold: {excused}.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
         (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
         (is_example && !has_latest).then(|| format!("Also try --profile {}.", latest.name())),
