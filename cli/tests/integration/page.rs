@@ -113,7 +113,15 @@ fn excerpt(output: &str, shown: &str) -> String {
 
 /// Makes a command independent of the machine's speed and of the current folder.
 fn repeatable(line: &str) -> Vec<String> {
-    let mut words = Vec::from_iter(line.split_whitespace().skip(1).map(str::to_owned));
+    // Every second part is in quotes, and is one word.
+    let words = line
+        .split('\'')
+        .enumerate()
+        .flat_map(|(index, part)| match index % 2 {
+            0 => part.split_whitespace().collect(),
+            _ => vec![part],
+        });
+    let mut words = Vec::from_iter(words.skip(1).map(str::to_owned));
     for word in &mut words {
         if word.starts_with("kafka/") {
             *word = root().join(&word).display().to_string();
