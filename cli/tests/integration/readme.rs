@@ -149,18 +149,13 @@ fn the_guide_to_your_cluster_works() {
 fn the_findings_on_lags_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/lag.md");
-    reader.assert_drew(
-        "isrlab-out/mirror-lag-idle/lag.svg",
-        "docs/findings/mirror-lag.svg",
-    );
-    for (model, lines) in [("mirror-lag", 39), ("share-lag", 35)] {
-        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], lines);
+    for name in ["kafka-14112", "kip-1226"] {
+        assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
+        reader.assert_drew(
+            &format!("isrlab-out/{name}/lag.svg"),
+            &format!("docs/findings/{name}.svg"),
+        );
     }
-}
-
-#[test]
-fn the_findings_on_timestamps_work() {
-    let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/timestamps.md");
     reader.assert_drew(
         "isrlab-out/kafka-3026/timestamps.svg",

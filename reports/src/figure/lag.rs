@@ -1,19 +1,20 @@
-//! The lag that each rule reports for a mirror or share group, drawn over the true lag.
-//!
-//! The *true lag* is the number of records still to be replicated or delivered.
+//! The backlog of a mirror or share group, the lag that each formula reports, and the errors of those lags.
 
 use std::cmp::Reverse;
 
-use itertools::Itertools;
+use isrlab_sim::properties::lag::BACKLOG;
+use itertools::{Itertools, chain};
 
-use super::model::{ALL, BEHIND, Data, Figure, LINES, Row, Series, extent, spans_where, steps};
+use super::model::{BEHIND, Figure, LINES, Row, Series, steps};
 use super::replay;
 use super::scale::Scale;
-use crate::human::{ms, share};
-use crate::run_log::{Details, LagSeries, RunDetails};
+use crate::human::ms;
+use crate::run_log::{Details, LagPoint, LagSeries, RunDetails};
 
-/// A rule gets an axis of its own if the range of all rules is over this many times its range.
-const OWN_AXIS_RATIO: f64 = 8.0;
+/// The maximum number of single partitions whose backlog is drawn.
+const PARTITIONS_MAX: usize = 4;
+/// Indexes into [`LINES`]. Its orange is too close to the backlog's colour.
+const STYLES: [usize; 7] = [0, 1, 2, 3, 7, 6, 5];
 
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let first = details.runs.first()?;
@@ -26,9 +27,9 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             Ok(&only) => format!("{} on {}", it.actor, first.log.layout.partitions[only]),
             Err(all) => format!("{} on {} partitions", it.actor, all.count()),
         });
-    replay::figure(
+    let mut figure = replay::figure(
         details,
-        ("lag", "reported and true lag"),
+        ("lag", "backlog and reported lag"),
         names.collect(),
         first.end_of_load().lag.readers.len(),
         |run, index| {
@@ -40,69 +41,68 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
                 rows(lag, run)?,
             ))
         },
-    )
+    )?;
+    let gaps = "A line has a gap while its formula reports no lag.";
+    figure.caption.extend([BACKLOG, gaps].map(String::from));
+    Some(figure)
 }
 
 fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
     let reader = run.end_of_load().lag.readers.get(&lag.actor)?;
-    // Each rule may keep other points.
-    let points = lag.rules.values().flat_map(|it| it.iter());
+    // Each formula may keep other points.
+    let points = lag.formulas.values().flat_map(|it| it.iter());
     let end = ms(points.clone().map(|it| it.at_ns).max()?);
-    let truth = points
-        .clone()
-        .map(|it| (it.at_ns, it.true_lag))
-        .sorted()
-        .dedup();
-    let truth = truth.map(|it| (ms(it.0), Some(it.1 as f64)));
-    let truth = Series::line("true", BEHIND, steps(truth, end)).wide();
-    let all = extent(
-        points
-            .flat_map(|it| it.reported.iter().chain([&it.true_lag]))
-            .map(|&it| it as f64),
-    );
+    let backlog = points.map(|it| (it.at_ns, it.backlog)).sorted().dedup();
+    let backlog = backlog.map(|it| (ms(it.0), Some(it.1 as f64)));
+    let backlog = Series::line("backlog", BEHIND, steps(backlog, end)).wide();
+    // The recommended formula has the solid line, so it is drawn below the others.
+    let formulas = reader.formulas.iter().map(|it| &it.0);
+    let formulas = formulas.sorted_by_key(|it| !it.is_recommended());
+    let lines = |value: fn(&LagPoint) -> Option<f64>| {
+        let styled = formulas.clone().zip(STYLES.into_iter().cycle());
+        styled.filter_map(move |(formula, style)| {
+            let points = lag.formulas.get(formula.name())?.iter();
+            let points = steps(points.map(|it| (ms(it.at_ns), value(it))), end);
+            Some(Series::line(formula.name(), LINES[style], points))
+        })
+    };
     // Rows with the same title share an axis, and another reader's backlog can be far larger.
     let of = match run.end_of_load().lag.readers.len() {
         1 => String::new(),
         _ => format!(" of {}", lag.actor),
     };
-    // A rule that is far off makes the true lag too small to read, so that has a row of its own.
-    let mut rows = vec![Row::new(
-        &format!("true backlog{of}, records"),
-        Scale::Count,
-        [truth.clone()],
-    )];
+    let row = |title: String, height, series: Vec<Series>| Row {
+        height,
+        ..Row::new(&format!("{title}, records"), Scale::Count, series)
+    };
+    let lags = chain!([backlog], lines(|it| Some(it.reported? as f64)));
+    let errors = lines(|it| Some(it.reported? as f64 - it.backlog as f64));
+    let mut rows = vec![
+        row(
+            format!("backlog and reported lag{of}"),
+            170.0,
+            lags.collect(),
+        ),
+        row(
+            format!("error{of} (reported lag − backlog)"),
+            120.0,
+            errors.collect(),
+        ),
+    ];
     if reader.partitions.len() > 1 {
         let worst = (reader.partitions.iter()).sorted_by_key(|it| Reverse(it.backlog.records_max));
-        let lines = worst.zip(LINES).take(4).filter_map(|(it, colour)| {
-            let points = lag.partitions.get(&it.index)?.iter();
-            let points = steps(points.map(|it| (ms(it.0), Some(it.1 as f64))), end);
-            let name = run.log.layout.partitions[it.index].to_string();
-            Some(Series::line(&name, colour, points))
-        });
-        rows.push(Row::new(
-            &format!("partitions{of} with the highest peaks, records"),
-            Scale::Count,
-            lines,
-        ));
+        let lines = worst
+            .zip(LINES)
+            .take(PARTITIONS_MAX)
+            .filter_map(|(it, colour)| {
+                let points = lag.partitions.get(&it.index)?.iter();
+                let points = steps(points.map(|it| (ms(it.0), Some(it.1 as f64))), end);
+                let name = run.log.layout.partitions[it.index].to_string();
+                Some(Series::line(&name, colour, points))
+            });
+        let title = format!("partitions{of} with the highest backlog");
+        rows.push(row(title, 60.0, lines.collect()));
     }
-    for name in reader.formulas.iter().map(|it| it.0.name()) {
-        let reported = lag
-            .rules
-            .get(name)?
-            .iter()
-            .map(|it| (ms(it.at_ns), it.reported.map(|lag| lag as f64)));
-        let unknown = spans_where(reported.clone().map(|it| (it.0, it.1.is_none())), end);
-        let series = [
-            Series::new("no lag reported", "#dcecf7", Data::Spans(ALL, unknown)),
-            truth.clone(),
-            Series::line("reported", LINES[0], steps(reported, end)),
-        ];
-        let mut row = Row::new(&format!("{name}, records: "), Scale::Count, series);
-        let (low, high) = row.extent(ALL);
-        if (high - low) * OWN_AXIS_RATIO >= all.1 - all.0 {
-            row.includes = all;
-        }
-        rows.push(row);
-    }
+    rows.retain(|it| !it.series.is_empty());
     Some(rows)
 }

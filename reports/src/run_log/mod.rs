@@ -15,6 +15,6 @@ pub(crate) use incidents::{Episode, Impact, Incident, Reason, oversized_topics};
 pub(crate) use log::Burst;
 pub use log::{EVENTS_MAX, Message, PartitionSample, RunLog, Window};
 pub use partition::{Occurrence, Outage, PartitionHistory, StaleLeader};
-pub(crate) use series::LagSeries;
+pub(crate) use series::{LagPoint, LagSeries};
 pub use series::{Series, UtilisationSeries};
 pub(crate) use writes::{Append, Write};

@@ -41,16 +41,16 @@ pub struct Series {
 /// The lag of one mirror or share group.
 pub(crate) struct LagSeries {
     pub actor: String,
-    /// By partition index: times and true lags.
+    /// By partition index: times and backlogs.
     pub partitions: BTreeMap<PartitionIndex, Downsampler<(u64, i64), 1>>,
-    /// The totals, by the name of the rule. Downsampling keeps the largest backlog, overestimate and underestimate.
-    pub rules: BTreeMap<String, Downsampler<LagPoint, 3>>,
+    /// The totals, by the name of the formula. Downsampling keeps the largest backlog, overestimate and underestimate.
+    pub formulas: BTreeMap<String, Downsampler<LagPoint, 3>>,
 }
 
 /// Lags in records.
 pub(crate) struct LagPoint {
     pub at_ns: u64,
-    pub true_lag: i64,
+    pub backlog: i64,
     pub reported: Option<i64>,
 }
 
@@ -103,7 +103,7 @@ impl Series {
         let &LagSample {
             actor,
             partition,
-            backlog: truth,
+            backlog,
             reported,
             ..
         } = sample;
@@ -111,7 +111,7 @@ impl Series {
             self.lags.push(LagSeries {
                 actor: actor.into(),
                 partitions: BTreeMap::new(),
-                rules: BTreeMap::new(),
+                formulas: BTreeMap::new(),
             });
         }
         let Some(lag) = self.lags.iter_mut().find(|it| it.actor == actor) else {
@@ -120,18 +120,18 @@ impl Series {
         if let Some(partition) = partition {
             let points = (lag.partitions.entry(partition))
                 .or_insert_with(|| Downsampler::new(PARTITION_POINTS_MAX));
-            points.push([Some(truth as f64)], || (at_ns, truth));
+            points.push([Some(backlog as f64)], || (at_ns, backlog));
         }
         if sample.is_total {
             let points = lag
-                .rules
+                .formulas
                 .entry(sample.formula.name().to_owned())
                 .or_insert_with(|| Downsampler::new(self.points_max));
-            let error = reported.map(|reported| (reported - truth) as f64);
-            points.push([Some(truth as f64), error, error.map(|it| -it)], || {
+            let error = reported.map(|reported| (reported - backlog) as f64);
+            points.push([Some(backlog as f64), error, error.map(|it| -it)], || {
                 LagPoint {
                     at_ns,
-                    true_lag: truth,
+                    backlog,
                     reported,
                 }
             });

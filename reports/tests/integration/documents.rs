@@ -30,9 +30,12 @@ fn many_seeds_read_as_recorded() {
 
 #[test]
 fn a_scenario_about_lags_begins_with_lags() {
-    let text = text("mirror-lag");
-    assert_has(text.lines().nth(2).unwrap(), &["✓", "mirror"]);
-    assert_has(&text, &["reported", "keeps up"]);
+    for (name, formula) in [("kafka-14112", "corrected-14112"), ("kip-1226", "kip-1226")] {
+        let text = text(name);
+        let answer = format!("recommended formula {formula}");
+        assert_has(text.lines().nth(2).unwrap(), &[&answer]);
+        assert!(!text.contains("Isr") && !text.contains('%'), "{text}");
+    }
 }
 
 #[test]

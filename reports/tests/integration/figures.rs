@@ -16,13 +16,13 @@ fn assert_well_formed(svg: &str) {
 
 #[test]
 fn lags_and_timestamps_are_drawn() {
-    let lags = run(&library("mirror-lag")).read("lag.svg");
+    let lags = run(&library("kafka-14112")).read("lag.svg");
     assert_well_formed(&lags);
     for text in [
-        "true backlog, records",
-        "proposed-14112, records: ",
-        "end-offsets, records: ",
-        ">no lag reported<",
+        ">backlog and reported lag, records<",
+        ">error (reported lag − backlog), records<",
+        ">proposed-14112<",
+        ">task-killed<",
         ">virtual time<",
     ] {
         assert!(lags.contains(text), "{text}");
@@ -164,15 +164,22 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
 
 #[test]
 fn the_lags_equal_their_table() {
-    let report = run(&library("mirror-lag-idle"));
-    let (rules, table) = (&panels(&report, "lag")[0].rows[1..], report.rows("lag.csv"));
-    assert_eq!(rules.len(), 5);
-    for row in rules {
-        let samples = select(&table, &[("rule", row.title.split(',').next().unwrap())]);
-        for name in ["reported", "true"] {
-            assert_steps(&points(row, name), &samples, |it| {
-                number(it, &format!("{name}_records"))
-            });
+    for (name, formulas) in [("kafka-14112", 5), ("kip-1226", 2)] {
+        let report = run(&library(name));
+        let table = report.rows("lag.csv");
+        let [lags, errors] = &panels(&report, "lag")[0].rows[..] else {
+            panic!("one partition has two rows")
+        };
+        assert_eq!(errors.series.len(), formulas);
+        for formula in errors.series.iter().map(|it| it.name.as_str()) {
+            let samples = select(&table, &[("formula", formula)]);
+            for (row, line, column) in [
+                (lags, "backlog", "backlog_records"),
+                (lags, formula, "reported_records"),
+                (errors, formula, "error_records"),
+            ] {
+                assert_steps(&points(row, line), &samples, |it| number(it, column));
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The verdict and the tables of scenarios with mirrors and share groups.
 
 use isrlab_reports::document::{Document, Mark};
+use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use itertools::Itertools;
 
 use crate::common::{assert_has, library, plan_of, run, varied};
@@ -39,25 +40,40 @@ fn assert_reads(document: &Document, status: Mark, parts: &[&str]) {
     assert_has(&text, parts);
 }
 
-/// Returns the last reported lag of a rule, and by how much it was too high and wrong.
-fn accuracy(document: &Document, rule: &str) -> [u64; 3] {
+/// Returns the cells of a formula: its error, whether it is monotone, and whether it reaches 0.
+fn judged(document: &Document, formula: &str) -> [String; 3] {
     let text = document.text();
-    let mut rows = text
-        .lines()
-        .map(|line| line.split_whitespace().collect_vec());
-    match rows.find(|row| row.first() == Some(&rule)).as_deref() {
-        Some([_, last, .., high, wrong]) => [last, high, wrong].map(|it| it.parse().expect(&text)),
-        _ => panic!("no {rule} in\n{text}"),
+    let start = format!("{formula}  ");
+    let row = text.lines().find(|it| it.starts_with(&start)).expect(&text);
+    let cells = row.split("  ").map(str::trim).filter(|it| !it.is_empty());
+    cells.skip(2).map(String::from).collect_array().expect(row)
+}
+
+#[test]
+fn a_healthy_mirror_is_green_and_its_lags_precede_the_results() {
+    let document = replay("1h", &format!("{MIRROR}'target.latency' = '100ms'"));
+    assert_reads(&document, Mark::Ok, &["mirror copy jobs-0", "keeps up"]);
+    let sections = document.sections.iter().map(|it| it.id);
+    itertools::assert_equal(sections.take(2), ["backlog", "lag"]);
+    // Each poll has new records, and some are always in flight.
+    assert_eq!(judged(&document, "corrected-14112")[1..], ["not tested"; 2]);
+}
+
+#[test]
+fn the_scenarios_of_the_tickets_pass_with_other_seeds() {
+    for (name, mark) in [("kafka-14112", Mark::Warning), ("kip-1226", Mark::Ok)] {
+        let mut plan = library(name);
+        plan.seeds.count = 5;
+        assert_reads(&run(&plan).document, mark, &["worst seed"]);
     }
 }
 
 #[test]
-fn a_healthy_mirror_is_green_although_some_rules_are_wrong() {
-    let document = replay("1h", &format!("{MIRROR}'target.latency' = '100ms'"));
-    let parts = ["mirror copy jobs-0", "keeps up", "proposals"];
-    assert_reads(&document, Mark::Ok, &parts);
-    let is_wrong = |rule| accuracy(&document, rule)[2] > 0;
-    assert!(is_wrong("proposed-14112") && !is_wrong("corrected-14112") && !is_wrong("end-offsets"));
+fn the_findings_have_the_definitions_of_the_reports() {
+    let page = include_str!("../../../docs/findings/lag.md");
+    for sentence in [BACKLOG, ERROR, MONOTONE] {
+        assert_has(page, &[&format!("- {sentence}")]);
+    }
 }
 
 #[test]
@@ -84,30 +100,35 @@ fn late_acknowledgements_are_counted() {
 }
 
 #[test]
-fn a_lag_that_stops_changing_is_wrong_and_not_only_stale() {
+fn the_table_says_which_lags_reach_zero() {
     let document = replay("5s", &format!("{MIRROR}'target.latency' = '200ms'"));
-    let [last, _, wrong] = accuracy(&document, "last-polled");
-    assert!(last > 1 && wrong == last, "{last} {wrong}");
+    let end = |formula| judged(&document, formula)[2].clone();
+    assert_eq!(
+        ["corrected-14112", "proposed-14112"].map(end),
+        ["yes", "no: 1"]
+    );
+    let stuck: u32 = end("last-polled").replace("no: ", "").parse().unwrap();
+    assert!(stuck > 1);
 }
 
 #[test]
-fn a_silent_mirror_is_a_warning_and_its_rules_stay_in_the_table() {
+fn a_silent_mirror_is_a_warning_and_its_formulas_stay_in_the_table() {
     let document = replay("1h", &format!("{MIRROR}'poll.interval' = '1h'"));
     let parts = [
         "backlog of 200",
         "mirror copy jobs-0 200 200 10 0 no progress since",
-        "corrected-14112 unknown 0 % 0 % 0 % 100 %",
+        "corrected-14112 end_offset - lro - 1 no lag reported not tested not tested",
     ];
     assert_reads(&document, Mark::Warning, &parts);
 }
 
 #[test]
-fn a_slow_group_falls_behind_and_its_old_reports_are_not_wrong() {
+fn a_slow_group_falls_behind() {
     let parts = ["backlog of 101", "crew jobs-0 101 101 5 5 never catches up"];
     let document = replay("1h", &format!("{GROUP}{SLOW}"));
     assert_reads(&document, Mark::Warning, &parts);
-    assert_eq!(accuracy(&document, "kip-1226")[2], 0);
-    assert_has(&document.text(), &["follows the rule kip-1226"]);
+    assert!(!document.text().contains("wrong"));
+    assert_has(&document.text(), &["follows the formula kip-1226"]);
     assert!(!document.verdict.headline.contains("peaked"));
 }
 
@@ -159,6 +180,7 @@ fn an_empty_backlog_is_a_warning_if_records_were_skipped() {
 fn a_lag_that_misses_a_failed_write_is_wrong() {
     let report = run(&library("share-lag-failed-writes"));
     assert_reads(&report.document, Mark::Warning, &["reported lag was wrong"]);
+    assert_eq!(judged(&report.document, "kip-1226")[1], "rose alone");
 }
 
 #[test]
@@ -253,7 +275,8 @@ fn a_group_that_had_a_large_backlog_has_caught_up() {
 #[test]
 fn the_error_of_the_released_lag_includes_stale_readings() {
     let document = replay("1h", &format!("{MIRROR}'offset.flush.interval.ms' = 10000"));
-    assert!(accuracy(&document, "flushed")[1] > 90);
+    let [error, ..] = judged(&document, "flushed");
+    assert!(error.split_once('+').unwrap().1.parse::<u32>().unwrap() > 90);
     assert_reads(&document, Mark::Ok, &[]);
 }
 
@@ -357,8 +380,8 @@ fn lag_csv_has_the_start_offset() {
     let rows = run(&plan_of(&text, "t", &["kafka-4.4"], 1)).rows("lag.csv");
     let last = |name: &str| &rows[rows.len() - 1][name];
     assert_eq!(
-        ["start_offset", "processed_records", "accuracy"].map(last),
-        ["49", "50", "exact"]
+        ["start_offset", "processed_records", "error_records"].map(last),
+        ["49", "50", "0"]
     );
 }
 
@@ -384,7 +407,7 @@ fn a_total_does_not_hide_one_stuck_partition() {
     let rows = report.rows("lag.csv");
     let last = rows[rows.len() - 5..].iter();
     let last = last.map(|row| {
-        ["partition", "is_total", "true_records"]
+        ["partition", "is_total", "backlog_records"]
             .map(|it| &row[it][..])
             .join(" ")
     });
@@ -405,19 +428,14 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     // Each partition gets 25 records. The flush at 8 s covers 20 of them.
     let text = four_partitions("10s", &format!("{MIRROR}offset.flush.interval.ms = '8s'\n"));
     let text = format!("timer.phases = 'fixed'\n{text}");
-    let parts =
-        ["never rose while nothing was produced to it: flushed, proposed-14112, corrected-14112"];
-    assert_reads(&replay_under(&text, &["kafka-4.4"], 1), Mark::Ok, &parts);
+    let document = replay_under(&text, &["kafka-4.4"], 1);
+    assert_reads(&document, Mark::Ok, &[]);
+    assert_eq!(judged(&document, "corrected-14112")[1], "yes");
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";
-    let parts = [
-        "duplicated records: 20",
-        "lag rose while nothing was produced to it: proposed-14112 (4 times, by up to 5)",
-    ];
-    assert_reads(
-        &replay_under(&text, &["kafka-4.4"], 1),
-        Mark::Warning,
-        &parts,
-    );
+    let document = replay_under(&text, &["kafka-4.4"], 1);
+    assert_reads(&document, Mark::Warning, &["duplicated records: 20"]);
+    assert_eq!(judged(&document, "corrected-14112")[1], "rose with backlog");
+    assert_eq!(judged(&document, "flushed")[1], "yes");
 }
 
 #[test]

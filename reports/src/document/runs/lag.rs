@@ -1,12 +1,13 @@
-//! The true backlogs of mirrors and share groups, and the accuracy of each reported lag. A *reader* is either of them.
+//! The backlogs of mirrors and share groups, and how well each lag formula reports them. A *reader* is either of them.
 
 use std::cmp::Reverse;
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::TaskState;
-use isrlab_sim::protocol::mirror::MirrorFormula;
+use isrlab_sim::event::{Drained, QuietRises, TaskState};
+use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
+use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReaderSummary};
-use itertools::{Either, Itertools};
+use itertools::{Itertools, chain};
 
 use crate::document::{Block, Cell};
 use crate::human::{self, count, ms};
@@ -63,11 +64,7 @@ fn row(
         _ => outlook,
     };
     let only = partition.or(reader.partitions.iter().exactly_one().ok());
-    let kind = if reader.is_mirror() {
-        "mirror"
-    } else {
-        "share group"
-    };
+    let kind = reader.kind.name();
     // Like Kafka's admin client, this treats a negative number as unknown.
     let known = |value: i64| match value {
         0.. => Cell::count(value),
@@ -125,11 +122,9 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     });
     blocks.extend(details.notes(|run| {
         let mut readers = run.end_of_load().lag.readers.values();
-        let rules = readers.clone().map(|it| it.formulas[1].0.name()).unique().join(" or ");
-        let mut notes = Vec::from_iter((!rules.is_empty()).then(|| format!("the reported lag follows the rule {rules}")));
-        if readers.clone().any(|it| it.is_mirror()) {
-            notes.push("only corrected-14112 promises never-negative, never-overstated and reaches-zero".into());
-        }
+        let formulas = readers.clone().map(|it| Formula::recommended(it.kind).name().to_owned());
+        let formulas = formulas.unique().join(" or ");
+        let mut notes = Vec::from_iter((!formulas.is_empty()).then(|| format!("the reported lag follows the formula {formulas}")));
         if readers.any(|it| it.partitions.len() > 1) {
             notes.push("each row has its own trend. Its outlook depends on how long records wait, not on its peak".into());
         }
@@ -157,66 +152,135 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     blocks
 }
 
-/// Returns each rule with its counts over all readers.
-fn rules(run: &RunDetails) -> impl Iterator<Item = (&str, LagCounts)> {
-    let all = run
-        .end_of_load()
-        .lag
-        .readers
-        .values()
-        .flat_map(|it| &it.formulas);
-    let names = all.map(|it| it.0.name()).unique();
-    let names = names.sorted_by_key(|&name| name != MirrorFormula::Flushed.name());
-    names.map(|name| (name, run.end_of_load().lag.formula(name)))
+/// Returns the formulas of one kind of reader, each with its counts over all those readers.
+fn formulas(run: &RunDetails, kind: ReaderKind) -> Vec<(&Formula, LagCounts)> {
+    let lag = &run.end_of_load().lag;
+    let reader = lag.readers.values().find(|it| it.kind == kind);
+    let all = reader.into_iter().flat_map(|it| &it.formulas);
+    all.map(|(it, _)| (it, lag.formula(it.name()))).collect()
 }
 
-/// Says which reported lags rose while nothing was produced, and which never did.
-fn rises(run: &RunDetails) -> Vec<String> {
-    let reported = rules(run).filter(|(_, counts)| counts.max.is_some());
-    let (rose, never): (Vec<_>, Vec<_>) =
-        reported.partition_map(|(name, it)| match it.rises.count {
-            0 => Either::Right(name.to_owned()),
-            times => {
-                let times = human::counted(times, "time");
-                let max = count(it.rises.max);
-                Either::Left(format!("{name} ({times}, by up to {max})"))
-            }
-        });
-    let both = [("rose", rose), ("never rose", never)].into_iter();
-    both.filter(|(_, rules)| !rules.is_empty())
-        .map(|(verb, rules)| {
-            let rules = rules.join(", ");
-            format!("a partition's reported lag {verb} while nothing was produced to it: {rules}")
-        })
-        .collect()
-}
-
-/// Tabulates how often and how far each rule was off, over all readers.
-pub(crate) fn accuracy(details: &Details) -> Vec<Block> {
-    let titles = [
-        "lag rule",
-        "last reported",
-        "too low by up to",
-        "too high by up to",
-    ];
-    let mut blocks = details.table(titles, |run| {
-        let rows = rules(run).map(|(name, sum)| {
-            let last = sum.last.map_or("unknown".into(), Cell::count);
-            let [low, high] = [sum.below_max, sum.above_max]
-                .map(|records| Cell::number(sum.max.map(|_| records as f64), count));
-            [name.into(), last, low, high]
-        });
-        rows.collect()
-    });
-    if !blocks[0].is_empty() {
-        blocks.extend(details.notes(rises));
-        let has_mirrors = details
-            .runs
-            .iter()
-            .any(|run| !run.spec.lag.mirrors.is_empty());
-        if has_mirrors {
-            blocks.push(Block::note("Released Kafka offers only the mirror lag flushed. The other four rules are proposals."));
+/// Returns a clause for each kind of reader. It compares the recommended formula with the user's own, or else with the
+/// one that it improves.
+pub(crate) fn answer(details: &Details) -> Vec<String> {
+    let of_kind = |run: &RunDetails, kind| {
+        let all = formulas(run, kind);
+        let recommended = all.iter().find(|it| it.0.is_recommended())?;
+        let mut others = all.iter().filter(|it| it.0.is_own()).collect_vec();
+        if others.is_empty() {
+            others.extend(all.iter().find(|it| !it.0.is_recommended()));
         }
+        let readers = run.end_of_load().lag.readers.values();
+        let peaks = readers.filter(|it| it.kind == kind);
+        let peak = peaks.map(|it| it.backlog.records_max).max()?;
+        let mut clauses = chain!([recommended], others).map(|(it, counts)| judged(it, counts));
+        Some(format!(
+            "with a backlog of up to {}, the recommended formula {}",
+            human::counted(peak, "record"),
+            clauses.join("; ")
+        ))
+    };
+    let merged = details.merged(|run| {
+        let kinds = ReaderKind::ALL.into_iter();
+        kinds.filter_map(|kind| of_kind(run, kind)).collect()
+    });
+    let clauses = merged
+        .into_iter()
+        .map(|(clause, profiles)| match profiles.as_str() {
+            "" => clause,
+            _ => format!("under {profiles}, {clause}"),
+        });
+    clauses.collect()
+}
+
+/// Returns a clause such as `flushed is off by up to 1,601 and does not reach 0`.
+fn judged(formula: &Formula, counts: &LagCounts) -> String {
+    let name = formula.name();
+    if counts.max.is_none() {
+        return format!("{name} reports no lag");
+    }
+    let error = match counts.below_max.max(counts.above_max) {
+        0 => "is exact".to_owned(),
+        records => format!("is off by up to {}", count(records)),
+    };
+    let rise = (counts.rises.alone > 0).then(|| "rises while the backlog does not".to_owned());
+    let end = match counts.drained {
+        Drained::NotTested => None,
+        Drained::Zero => Some("reaches 0".to_owned()),
+        Drained::Unknown | Drained::Stays(_) => Some("does not reach 0".to_owned()),
+    };
+    format!("{name} {}", human::listed(chain!([error], rise, end)))
+}
+
+/// Formats the range of the errors, such as `-2 to +96`.
+fn errors(counts: &LagCounts) -> String {
+    match (counts.below_max, counts.above_max) {
+        _ if counts.max.is_none() => "no lag reported".into(),
+        (0, 0) => "0".into(),
+        (below, 0) => format!("down to -{}", count(below)),
+        (0, above) => format!("up to +{}", count(above)),
+        (below, above) => format!("-{} to +{}", count(below), count(above)),
+    }
+}
+
+fn monotone(rises: QuietRises) -> &'static str {
+    match rises {
+        QuietRises { compared: 0, .. } => "not tested",
+        QuietRises { count: 0, .. } => "yes",
+        QuietRises { alone: 0, .. } => "rose with backlog",
+        _ => "rose alone",
+    }
+}
+
+fn reaches_zero(drained: Drained) -> String {
+    match drained {
+        Drained::NotTested => "not tested".into(),
+        Drained::Zero => "yes".into(),
+        Drained::Unknown => "no: unknown".into(),
+        Drained::Stays(lag) => format!("no: {}", count(lag)),
+    }
+}
+
+/// Defines the inputs of the formulas.
+fn inputs(kind: ReaderKind) -> &'static str {
+    match kind {
+        ReaderKind::Mirror => {
+            "lro is the last replicated offset; flushed reads it from Connect's offset store. end_offset comes \
+             with each poll; last-polled uses the end of the polled records, and end-offsets (KIP-971) a timer."
+        }
+        ReaderKind::ShareGroup => {
+            "Every record below start_offset is finished. delivery_complete_count counts the finished records \
+             from there on. Both are as the share coordinator has stored them."
+        }
+    }
+}
+
+/// Tabulates the formulas of each kind of reader, and defines the terms.
+pub(crate) fn comparison(details: &Details) -> Vec<Block> {
+    let titles = ["formula", "lag", "error", "monotone", "reaches 0"];
+    let mut blocks = Vec::new();
+    for kind in ReaderKind::ALL {
+        let table = details.table(titles, |run| {
+            let rows = formulas(run, kind).into_iter().map(|(formula, counts)| {
+                [
+                    Cell {
+                        subtext: formula.about().into(),
+                        ..formula.name().into()
+                    },
+                    formula.text().into(),
+                    errors(&counts).into(),
+                    monotone(counts.rises).into(),
+                    reaches_zero(counts.drained).into(),
+                ]
+            });
+            rows.collect()
+        });
+        if !table[0].is_empty() {
+            blocks.extend(chain!(table, [Block::note(inputs(kind))]));
+        }
+    }
+    if !blocks.is_empty() {
+        blocks.push(Block::Note([BACKLOG, ERROR, MONOTONE].join(" ")));
     }
     blocks
 }

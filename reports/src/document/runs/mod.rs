@@ -118,7 +118,7 @@ fn simulated(
         Section::new("metrics", "All metrics", all_metrics(grid)),
         reproduce(results, &same_bytes()),
     ]);
-    let answers = timestamps::answer(details);
+    let answers = [lag::answer(details), timestamps::answer(details)].concat();
     let verdict = headline::verdict(grid, answers);
     document(results, scope(grid), verdict, sections, folder)
 }
@@ -135,7 +135,7 @@ fn arranged(
 ) -> Vec<Section> {
     let backlog = Section::new("backlog", "Backlog", lag::backlogs(details));
     let comparisons = non_empty([
-        Section::new("lag", "Reported lag", lag::accuracy(details)),
+        Section::new("lag", "Reported lag", lag::comparison(details)),
         Section::new("timestamps", "Timestamps", timestamps::blocks(details)),
     ]);
     let cluster = non_empty([
