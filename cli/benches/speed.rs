@@ -16,12 +16,15 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 type Cost = [f64; 3];
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const COMMANDS: [&str; 5] = [
+const COMMANDS: [&str; 8] = [
     "replay production.toml",
     "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink",
     "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink --set fuzz.kinds=KINDS",
     "fuzz mine.toml --seeds 128 --no-shrink",
     "sweep flapping-map",
+    "check mirror-lag",
+    "check share-lag",
+    "check timestamps",
 ];
 /// The faults that 1aab4a5a draws. Later builds also draw mirrors, share groups and timestamps.
 const KINDS: &str = "crash,partition,pause,shutdown,reassignment,hold,link-stall,controller-failover,\
@@ -50,7 +53,7 @@ struct Options {
     /// Print the medians of this many measurements
     #[arg(long, default_value = "1")]
     rounds: std::num::NonZeroUsize,
-    /// Add long replays, a rule file, logs and model checks
+    /// Add long replays, a rule file, logs and checks of a cluster
     #[arg(long)]
     more: bool,
     /// Add the README's first two commands and a release build, once in a fresh clone of each checkout
@@ -250,7 +253,7 @@ fn main() -> Result<()> {
     let options = Options::parse();
     let rows = rows(&options);
     if rows.is_empty() && !options.builds {
-        return Err("no row matches; try click, replay, fuzz, sweep or more".into());
+        return Err("no row matches; try click, replay, fuzz, sweep, check or more".into());
     }
     let mut checkouts = vec![PathBuf::from(CHECKOUT)];
     let mut programs = vec![PathBuf::from(env!("CARGO_BIN_EXE_isrlab"))];

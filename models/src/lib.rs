@@ -12,7 +12,7 @@ pub mod cluster;
 mod definitions;
 mod error;
 pub mod isr;
-mod lag_summary;
+mod lag;
 mod macros;
 pub mod mirror_lag;
 pub mod parameter;

@@ -20,7 +20,7 @@ use crate::scenario::print_selected;
 const EXIT_CODES: &str = "\
 Exit codes:
   0  no guarantee is violated, except as allowed. Without a profile or rule, the documented
-     violations are expected
+     violations are expected. Your own lag formula may violate only what the recommended one does
   1  another violation was found. With the default profiles and bounds: a result is not as documented
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
@@ -148,10 +148,10 @@ fn option(
                 .value_parser(clap::value_parser!(u32))
                 .help(format!("{about}{default}"))
         }
-        // clap would refuse the names of releases.
-        ParameterKind::Names(names) if *name == "profile" => arg
+        // clap would refuse the names of releases, and combined conditions.
+        ParameterKind::Names(names) if matches!(*name, "profile" | "condition") => arg
             .value_name("NAME")
-            .help(format!("{about} [profiles: {}]", names().join(", ")))
+            .help(format!("{about} [{name}s: {}]", names().join(", ")))
             .value_delimiter(',')
             .action(ArgAction::Append),
         ParameterKind::Names(_) if any_text.is_some() => {

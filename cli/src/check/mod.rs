@@ -188,6 +188,9 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
             }
             _ => command.extend(values.arguments(name).map(|argument| match argument {
                 Argument::Number(value) => format!(" --{name} {value}"),
+                Argument::Name(value) if value.starts_with('-') => {
+                    format!(" --{name}={}", quoted(value))
+                }
                 Argument::Name(value) => format!(" --{name} {}", quoted(value)),
                 Argument::Flag => format!(" --{name}"),
             })),

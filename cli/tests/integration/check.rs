@@ -193,12 +193,8 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
             "--max-clock 1000 is out of range",
         ),
         (
-            "mirror-lag --records 9",
-            "--records 9 is out of range; accepted are 1 to 4",
-        ),
-        (
             "share-lag --records 0",
-            "--records 0 is out of range; accepted are 1 to 3",
+            "--records 0 is out of range; accepted are 1 to 4294967295",
         ),
         (
             "isr --lag 0",
@@ -365,7 +361,13 @@ fn the_command_line_refuses_unknown_names_and_values() {
         ("timestamps --threads 0", "1..=256"),
         ("timestamps --timeout 5", "unit"),
         ("timestamps --max-clock x", "invalid digit"),
-        ("nothing", "unrecognized subcommand"),
+        ("mirror-lag --condition restart+", "such as restart+gaps"),
+        ("mirror-lag --condition gaps+gaps", "different faults"),
+        (
+            "mirror-lag --rule end_offset-start_offset",
+            "end_offset, lro",
+        ),
+        ("nothing", "mirror-lag|share-lag"),
     ] {
         let (code, _, error) = run(wrong);
         assert!(
@@ -469,5 +471,68 @@ fn a_release_selects_the_profile_of_each_model() {
     assert!(
         code == 2 && error.contains("no profile of this model"),
         "{error}"
+    );
+}
+
+#[test]
+fn a_ticket_selects_its_model() {
+    for (ticket, model) in [
+        ("kafka-4485", "isr"),
+        ("kafka-14112", "mirror-lag"),
+        ("kip-1226", "share-lag"),
+        ("kafka-3026", "timestamps"),
+    ] {
+        let (_, out, _) = run(&format!("{ticket} --max-states 10"));
+        assert!(out.starts_with(&format!("check {model}:")), "{out}");
+    }
+}
+
+#[test]
+fn a_huge_number_of_records_is_incomplete() {
+    for model in ["mirror-lag", "share-lag"] {
+        let (code, out, _) = run(&format!("{model} --records {} --max-states 2000", u32::MAX));
+        assert_eq!(code, ExitCode::Inconclusive as u8, "{out}");
+        assert!(!out.contains('✓') && !out.contains("Use "), "{out}");
+    }
+}
+
+#[test]
+fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
+    for (model, wrong, correction) in [
+        ("mirror-lag --records 2", "end_offset-lro", "-1"),
+        (
+            "share-lag --records 1",
+            "end_offset-start_offset",
+            "-delivery_complete_count",
+        ),
+    ] {
+        let (code, out, _) = run(&format!("{model} --rule {wrong}{correction}"));
+        assert!(
+            code == 0 && out.contains("custom keeps every guarantee"),
+            "{out}"
+        );
+
+        let (code, out, _) = run(&format!("{model} --rule {wrong}"));
+        assert!(
+            code == 1 && out.contains("reaches-zero must hold, but is violated under custom"),
+            "{out}"
+        );
+        let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
+        let (_, story, _) = run(&command.replace("\\\n", "").replace("# why", ""));
+        assert!(story.contains("-lag custom, "), "{command}: {story}");
+    }
+}
+
+#[test]
+fn a_secondary_property_is_shown_on_request() {
+    let has_row = |option| {
+        run(&format!("mirror-lag --records 1 {option}"))
+            .1
+            .contains("\nlro-never-back:")
+    };
+    assert!(!has_row(""));
+    assert_eq!(
+        ["--full", "--require lro-never-back", "--profile flushed"].map(has_row),
+        [true; 3]
     );
 }

@@ -149,6 +149,10 @@ pub(crate) struct StateSpace {
     pub(crate) profile: String,
     /// The profile in a summary, with the user's changes to it.
     pub(crate) subject: String,
+    /// The definition of the profile.
+    pub(crate) about: Option<String>,
+    /// An earlier profile whose guarantees this one must keep. Only the violations of that one are expected.
+    pub(crate) held_to: Option<&'static str>,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<String>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
@@ -164,6 +168,8 @@ impl StateSpace {
             checker: Arc::new(Checker::described(model)),
             profile: profile.to_owned(),
             subject: profile.to_owned(),
+            about: None,
+            held_to: None,
             condition: None,
             when: String::new(),
             replay: Arc::new(|_| Err(ReplayError::Unsupported(NO_REPLAY))),

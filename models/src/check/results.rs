@@ -44,6 +44,9 @@ pub struct Results {
     /// For some profiles, their longer names in the summary.
     #[serde(skip)]
     pub subjects: BTreeMap<String, String>,
+    /// For some profiles, their names and definitions, in display order.
+    #[serde(skip)]
+    pub profiles: Vec<(String, String)>,
     /// The bounds of the search, in sentences.
     pub searched: Vec<String>,
     /// The individual results, in display order.
@@ -227,6 +230,15 @@ impl Results {
                 if !seen.insert((&space.profile, report.bound.clone(), property.name.clone())) {
                     continue;
                 }
+                let is_documented = match space.held_to {
+                    None => is_documented(&table, &report.model, &property.name),
+                    Some(profile) => self.matrix.iter().any(|it| {
+                        (&*it.profile, &it.condition, &it.property)
+                            == (profile, &space.condition, &property.name)
+                            && it.is_documented
+                            && it.verdict != Verdict::Holds
+                    }),
+                };
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
                 self.matrix.push(Cell {
@@ -234,7 +246,7 @@ impl Results {
                     condition: space.condition.clone(),
                     model: report.model.clone(),
                     when: space.when.clone(),
-                    is_documented: is_documented(&table, &report.model, &property.name),
+                    is_documented,
                     report: self.reports.len(),
                     ..Cell::new(
                         property,
@@ -248,6 +260,8 @@ impl Results {
                 .insert(space.profile.clone(), space.subject.clone());
             self.reports.push(report);
         }
+        let definition = |it: &StateSpace| Some((it.profile.clone(), it.about.clone()?));
+        self.profiles = spaces.iter().filter_map(definition).unique().collect();
         self.searched = self
             .reports
             .iter()

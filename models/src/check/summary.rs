@@ -161,3 +161,30 @@ pub(crate) fn guarantees(results: &mut Results) {
         .summary
         .extend(violating.into_iter().chain(passing(results)));
 }
+
+/// Sets the summary, and states the bounds that all searches have in common.
+pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>) {
+    if !results.expects_documented || summary.is_empty() {
+        guarantees(results);
+    }
+    // The headline of a failed check must name the failure.
+    let at = if results.fails() {
+        results.summary.len()
+    } else {
+        0
+    };
+    results.summary.splice(at..at, summary);
+
+    let bounds = results
+        .reports
+        .iter()
+        .map(|report| report.bound.split(", ").collect_vec())
+        .collect_vec();
+    let common = bounds
+        .iter()
+        .flatten()
+        .unique()
+        .filter(|part| bounds.iter().all(|bound| bound.contains(part)))
+        .join(", ");
+    results.searched = vec![format!("Bounds: {common}.")];
+}

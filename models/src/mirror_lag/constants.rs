@@ -1,5 +1,6 @@
 //! The rules, the timing and the bound of the model.
 
+use isrlab_sim::protocol::formula::Formula;
 use isrlab_sim::protocol::mirror::MirrorFormula;
 
 /// Maximum ticks from a poll's response to the next poll.
@@ -33,9 +34,9 @@ impl MirrorProfile {
         Self::Plain(MirrorFormula::Flushed),
     ];
 
-    pub(crate) fn lag_rule(self) -> MirrorFormula {
+    pub(crate) fn formula(self) -> MirrorFormula {
         match self {
-            Self::Plain(rule) => rule,
+            Self::Plain(formula) => formula,
             Self::EndOffsetsExpiring => MirrorFormula::EndOffsets,
         }
     }
@@ -43,45 +44,33 @@ impl MirrorProfile {
     /// Returns the name that `--profile` takes.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Plain(rule) => rule.name(),
+            Self::Plain(formula) => formula.name(),
             Self::EndOffsetsExpiring => "end-offsets-expiring",
         }
     }
 
-    /// Returns where the profile comes from.
-    pub(super) fn origin(self) -> &'static str {
-        match self.lag_rule() {
-            MirrorFormula::Proposed14112 => "KAFKA-14112",
-            MirrorFormula::Corrected14112 => "our correction",
-            MirrorFormula::LastPolled => "another proposal",
-            MirrorFormula::EndOffsets => "proposal KIP-971",
-            MirrorFormula::Flushed => {
-                "LEO − Connect's flushed offset, which is all that released Kafka offers"
-            }
+    /// Defines the profile in a few sentences.
+    pub(super) fn about(self) -> String {
+        if self.expires() {
+            return format!("As end-offsets, but it forgets the LRO after {TIME_TO_LIVE} ticks.");
         }
-    }
-
-    pub(super) fn formula(self) -> &'static str {
-        match self.lag_rule() {
-            MirrorFormula::Proposed14112 => "LEO − LRO",
-            MirrorFormula::Corrected14112 => {
-                "LEO − LRO − 1, or unknown if that is negative or a poll returns a replicated offset"
-            }
-            MirrorFormula::LastPolled => "last polled offset − LRO + 1",
-            MirrorFormula::EndOffsets if self.expires() => "sampled LEO − expiring LRO − 1",
-            MirrorFormula::EndOffsets => "sampled LEO − LRO − 1",
-            MirrorFormula::Flushed => "LEO − flushed offset",
-        }
+        let formula = Formula::Mirror(self.formula());
+        let guard = if formula.is_recommended() {
+            " It is unknown if it would be negative, or if the source's offsets start again."
+        } else {
+            ""
+        };
+        format!("{}. {}{guard}", formula.text(), formula.about())
     }
 
     /// Whether end offsets are sampled on a timer.
     pub(super) fn samples(self) -> bool {
-        self.lag_rule().is_sampled()
+        self.formula().is_sampled()
     }
 
     /// Whether the profile reads the offset that the task has flushed.
     pub(super) fn reads_flushes(self) -> bool {
-        self.lag_rule() == MirrorFormula::Flushed
+        self.formula() == MirrorFormula::Flushed
     }
 
     pub(super) fn expires(self) -> bool {
@@ -92,7 +81,7 @@ impl MirrorProfile {
 /// The size of the model, and the faults that may happen.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MirrorConstants {
-    /// Records of the source log, gaps included, 1 to 4.
+    /// Records of the source log, gaps included.
     pub records: u32,
     /// Offsets that hold no record (transaction markers, compacted).
     pub gaps: u32,

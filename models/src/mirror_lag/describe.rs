@@ -6,12 +6,10 @@ use itertools::Itertools;
 use stateright::Model;
 
 use super::model::{MirrorAction, MirrorLag, properties};
-use super::state::{MirrorState, Response};
-use crate::bit_set::members;
+use super::state::{Entry, MirrorState, Response};
+use crate::lag::REPORTED_LAG;
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{list_counts, or_unknown};
-
-pub(super) const REPORTED_LAG: &str = "rule: reported lag";
 
 impl Describe for MirrorLag {
     describe_properties!(properties::of);
@@ -30,7 +28,7 @@ impl Describe for MirrorLag {
     }
 
     fn title(&self) -> String {
-        format!("mirror-lag {}, {}", self.profile.name(), self.bound())
+        format!("mirror-lag {}, {}", self.name(), self.bound())
     }
 
     fn bound(&self) -> String {
@@ -51,32 +49,31 @@ impl Describe for MirrorLag {
     }
 
     fn participants(&self) -> Vec<String> {
-        ["source", "task", "target", "rule"]
+        ["source", "task", "target", "metric"]
             .map(str::to_owned)
             .to_vec()
     }
 
     fn message(&self, action: &MirrorAction) -> Option<(usize, usize)> {
-        let [source, task, target, rule] = [0, 1, 2, 3];
+        let [source, task, target, metric] = [0, 1, 2, 3];
         match action {
             MirrorAction::ServePoll => Some((source, source)),
-            MirrorAction::PollReturns => Some((source, task)),
+            MirrorAction::PollReturns { .. } => Some((source, task)),
             MirrorAction::Acknowledge { .. } => Some((target, task)),
-            MirrorAction::SampleReturns => Some((source, rule)),
+            MirrorAction::SampleReturns => Some((source, metric)),
             _ => None,
         }
     }
 
     fn start(&self, _: &MirrorState) -> String {
-        format!(
-            "The source and the target are empty. The lag is {}.",
-            self.profile.formula()
-        )
+        "The source and the target are empty.".to_owned()
     }
 
     fn action_label(&self, from: &MirrorState, action: &MirrorAction) -> String {
-        let to = self.next_state(from, *action).unwrap_or(*from);
-        let end = from.end;
+        let to = self
+            .next_state(from, *action)
+            .unwrap_or_else(|| from.clone());
+        let end = from.end();
         let lag = or_unknown(to.reported());
         let lro = or_unknown(to.lro);
         let lro_name = if self.profile.reads_flushes() {
@@ -88,38 +85,40 @@ impl Describe for MirrorLag {
         match *action {
             MirrorAction::Produce => format!("a producer writes record {end} to the source"),
             MirrorAction::Gap => format!("a transaction marker takes offset {end} of the source"),
-            MirrorAction::Stop => "the producers stop".to_owned(),
-            MirrorAction::ServePoll => format!("the source responds to a poll with LEO {end}"),
-            MirrorAction::PollReturns => {
-                let records = match &members(to.in_flight & !from.in_flight).collect_vec()[..] {
+            MirrorAction::ServePoll => {
+                format!("the source responds to a poll with end offset {end}")
+            }
+            MirrorAction::PollReturns { .. } => {
+                let polled = to.unacknowledged().skip(from.unacknowledged().count());
+                let records = match &polled.collect_vec()[..] {
                     [] => "no records".to_owned(),
                     [offset] => format!("record {offset}"),
                     offsets => format!("records {}", offsets.iter().join(", ")),
                 };
                 let leo = from.poll.unwrap_or_default().end;
                 let report = if self.profile.samples() { "" } else { &report };
-                format!("the task receives LEO {leo} and {records}{report}")
+                format!("the task receives end offset {leo} and {records}{report}")
             }
             MirrorAction::Acknowledge { offset } => {
                 format!("the target acknowledges record {offset}")
             }
             MirrorAction::Flush => format!("the task flushes offset {}", or_unknown(to.stored)),
             MirrorAction::Restart { written } => {
-                let in_flight = match (from.in_flight, written) {
+                let in_flight = match (from.task.in_flight(), written) {
                     (0, _) => "",
                     (_, true) => "; the records in flight reach the target",
                     (_, false) => "; the records in flight do not reach the target",
                 };
                 format!(
                     "the task crashes, and restarts at offset {}{in_flight}",
-                    to.position
+                    to.task.position()
                 )
             }
             MirrorAction::ServeSample => {
-                format!("the source responds to a ListOffsets request with LEO {end}")
+                format!("the source responds to a ListOffsets request with end offset {end}")
             }
             MirrorAction::SampleReturns => format!(
-                "the ListOffsets response arrives with LEO {}{report}",
+                "the ListOffsets response arrives with end offset {}{report}",
                 or_unknown(to.leo)
             ),
             MirrorAction::Recreate => "the source topic is deleted and recreated".to_owned(),
@@ -136,17 +135,18 @@ impl Describe for MirrorLag {
             Some(Response { end, age: 0 }) => format!("end offset {end}"),
             Some(Response { end, age }) => format!("end offset {end}, read {age} ticks ago"),
         };
-        let set = |offsets| Value::set(members(offsets));
         let mut variables = vec![
-            Variable::new("source: end offset", state.end),
-            Variable::new("source: records at", set(state.records)),
-            Variable::new("source: producers stopped", state.quiet),
-            Variable::new("target: has", set(state.in_target)),
-            Variable::new("task: next offset", state.position),
+            Variable::new("source: end offset", state.end()),
             Variable::new(
-                "task: in flight",
-                set(state.in_flight & !state.acknowledged),
+                "source: records at",
+                Value::set(state.offsets(|it| it != Entry::Gap)),
             ),
+            Variable::new(
+                "target: has",
+                Value::set(state.offsets(|it| it == Entry::InTarget)),
+            ),
+            Variable::new("task: next offset", state.task.position()),
+            Variable::new("task: in flight", Value::set(state.unacknowledged())),
             Variable::new("task: flushed offset", or_unknown(state.stored)),
             Variable::new("poll in flight", response(state.poll)),
         ];
@@ -154,9 +154,9 @@ impl Describe for MirrorLag {
             variables.push(Variable::new("sample in flight", response(state.sample)));
         }
         variables.extend([
-            Variable::new("rule: LEO", or_unknown(state.leo)),
-            Variable::new("rule: ticks since it was read", state.leo_age),
-            Variable::new("rule: LRO", or_unknown(state.lro)),
+            Variable::new("metric: end offset", or_unknown(state.leo)),
+            Variable::new("metric: ticks since it was read", state.leo_age),
+            Variable::new("metric: LRO", or_unknown(state.lro)),
             Variable::new(REPORTED_LAG, or_unknown(state.reported()).to_string()),
             Variable::new("backlog", state.backlog()),
         ]);

@@ -6,13 +6,14 @@
 //! The condition `timed` counts ticks, to bound the age of an end offset. The task and the meter are those of
 //! [`isrlab_sim::protocol::mirror`].
 
-use itertools::Itertools;
+use std::sync::Arc;
 
-use crate::check::summary::NO_FAULTS;
-use crate::check::{Check, Condition, Models, Results, StateSpace};
-use crate::lag_summary::{cells, monotonicity, recommendation, set_summary};
+use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
+use isrlab_sim::protocol::mirror::MirrorFormula;
+
+use crate::check::{Check, Models};
+use crate::lag::{self, Fault, LagModel};
 use crate::parameter::Parameter;
-use crate::text::listed;
 
 mod constants;
 mod describe;
@@ -22,129 +23,121 @@ mod state;
 pub use constants::{MirrorConstants, MirrorProfile};
 pub use model::MirrorLag;
 
-const NO_FAULT: MirrorConstants = MirrorConstants::no_fault(0);
-
-const CONDITIONS: [Condition<MirrorConstants>; 6] = [
-    Condition {
-        name: "no-fault",
-        when: NO_FAULTS,
-        faults: NO_FAULT,
-    },
-    Condition {
-        name: "gaps",
-        when: "with offset gaps",
-        faults: MirrorConstants {
-            gaps: 1,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "restart",
-        when: "after a restart",
-        faults: MirrorConstants {
-            restarts: 1,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "source-recreated",
-        when: "in a recreated topic",
-        faults: MirrorConstants {
-            recreations: 1,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "any-order",
-        when: "with reordered callbacks",
-        faults: MirrorConstants {
-            any_order: true,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "timed",
-        when: "with bounded delays",
-        faults: MirrorConstants {
-            timed: true,
-            ..NO_FAULT
-        },
-    },
-];
-
 pub(crate) static CHECK: Check = Check {
     name: "mirror-lag",
     alias: Some("kafka-14112"),
-    about: "MirrorMaker 2's replication offset lag (KAFKA-14112, KIP-971)",
+    about: "MirrorMaker 2's replication-offset-lag (KAFKA-14112, KIP-971)",
     parameters: &[
         Parameter::names(
             "profile",
             || MirrorProfile::ALL.map(MirrorProfile::name).to_vec(),
-            "Check only this profile; repeatable. Released Kafka offers `flushed`, and the others \
+            "Check only this formula; repeatable. Released Kafka offers `flushed`, and the others \
              are proposals [default: proposed-14112, corrected-14112, flushed]",
         ),
-        Parameter::names(
-            "condition",
-            || CONDITIONS.map(|condition| condition.name).to_vec(),
-            "Check only this condition; repeatable",
+        lag::rule_parameter(
+            "Also check your own formula, such as 'end_offset - lro - 1'; repeatable",
         ),
+        lag::SET,
+        lag::condition_parameter::<MirrorLag>(),
         Parameter::flag(
             "all",
             "Also check the other proposals, and the condition `timed`",
         )
         .keeps_survey(),
-        Parameter::number("records", 3, "Number of records produced (1 to 4)"),
+        Parameter::number("records", 3, "Number of records produced"),
     ],
-    models: Models::Listed(|values| {
-        let conditions = values.chosen_or(
-            "condition",
-            &CONDITIONS,
-            |it| it.name,
-            |it| !it.faults.timed,
-        );
-        let profiles = values.chosen_or(
-            "profile",
-            &MirrorProfile::ALL,
-            MirrorProfile::name,
-            |profile| {
-                matches!(
-                    profile.name(),
-                    "proposed-14112" | "corrected-14112" | "flushed"
-                )
-            },
-        );
-        let records = values.number("records");
-        StateSpace::matrix(&conditions, &profiles, |profile, faults| {
-            let model = MirrorLag::new(profile, MirrorConstants { records, ..faults })?;
-            Ok(StateSpace::new(profile.name(), model))
-        })
-    }),
-    summarize,
+    models: Models::Listed(lag::state_spaces::<MirrorLag>),
+    summarize: |results| {
+        results.secondary = &[
+            "commits-acknowledged",
+            "lro-never-back",
+            "unknown-until-known",
+        ];
+        lag::summarize::<MirrorLag>(results);
+    },
 };
 
-fn summarize(results: &mut Results) {
-    let mut summary = monotonicity(results);
-    summary.extend(
-        MirrorProfile::ALL
-            .iter()
-            .find_map(|profile| recommendation(results, profile.name(), profile.formula())),
-    );
-    let wrong_ends = cells(results, "reaches-zero")
-        .into_iter()
-        .filter(|cell| cell.when == NO_FAULTS)
-        .filter_map(|cell| {
-            let state = &results.trace(cell)?.steps.last()?.state;
-            let lag = state.iter().find(|it| it.name == describe::REPORTED_LAG)?;
-            Some((lag.value.to_string(), cell.profile.as_str()))
-        });
-    for (lag, profiles) in wrong_ends.into_group_map().into_iter().sorted() {
-        let profiles = listed(&profiles, "and");
-        summary.push(format!(
-            "Under {profiles} the lag can stay {lag} when nothing is left to copy."
-        ));
+impl LagModel for MirrorLag {
+    type Profile = MirrorProfile;
+    type Constants = MirrorConstants;
+
+    const READER: ReaderKind = ReaderKind::Mirror;
+    const PROFILES: &[MirrorProfile] = &MirrorProfile::ALL;
+    const DEFAULT_PROFILES: &[MirrorProfile] = &[
+        MirrorProfile::Plain(MirrorFormula::Proposed14112),
+        Self::RECOMMENDED,
+        MirrorProfile::Plain(MirrorFormula::Flushed),
+    ];
+    const RECOMMENDED: MirrorProfile = MirrorProfile::Plain(MirrorFormula::Corrected14112);
+    const FAULTS: &[Fault<MirrorConstants>] = &[
+        Fault {
+            name: "restart",
+            when: "after a restart",
+            about: "The mirror crashes, and copies everything after its last saved LRO again.",
+            is_default: true,
+            allow: |it| it.restarts = 1,
+        },
+        Fault {
+            name: "gaps",
+            when: "with offset gaps",
+            about: "One offset holds no record, as with transactions or compaction.",
+            is_default: true,
+            allow: |it| it.gaps = 1,
+        },
+        Fault {
+            name: "source-recreated",
+            when: "in a recreated topic",
+            about: "The source topic is deleted and created again.",
+            is_default: true,
+            allow: |it| it.recreations = 1,
+        },
+        Fault {
+            name: "any-order",
+            when: "with reordered acknowledgements",
+            about: "The target acknowledges records out of order (retries without idempotence).",
+            is_default: true,
+            allow: |it| it.any_order = true,
+        },
+        Fault {
+            name: "timed",
+            when: "with bounded delays",
+            about: "No fault: time passes in ticks, and a response takes at most one.",
+            is_default: false,
+            allow: |it| it.timed = true,
+        },
+    ];
+    const TERMS: &[(&str, &str)] = &[
+        (
+            "end_offset",
+            "The next offset that the source partition will write.",
+        ),
+        (
+            "lro",
+            "Last replicated offset: the source offset that the target acknowledged last.",
+        ),
+    ];
+
+    fn name_of(profile: MirrorProfile) -> &'static str {
+        profile.name()
     }
-    let origins = MirrorProfile::ALL.map(|profile| (profile.name(), profile.origin()));
-    set_summary(results, summary, &origins);
-    let terms = "LRO: last replicated offset. Backlog: the records that the task has to copy, or to copy again.";
-    results.searched.push(terms.to_owned());
+
+    fn about(profile: MirrorProfile) -> String {
+        profile.about()
+    }
+
+    fn no_fault(records: u32) -> MirrorConstants {
+        MirrorConstants::no_fault(records)
+    }
+
+    fn build(
+        profile: MirrorProfile,
+        own: Option<Arc<OwnFormula>>,
+        constants: MirrorConstants,
+    ) -> Self {
+        Self {
+            profile,
+            own,
+            constants,
+        }
+    }
 }

@@ -1,18 +1,30 @@
-//! The state of the model. Sets of offsets are bit sets.
+//! The state of the model.
 
 use std::ops::Range;
 
 use isrlab_sim::properties::lag::ReaderProgress;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 use isrlab_sim::protocol::{Offset, TimeMs};
+use smallvec::SmallVec;
 
 use super::constants::{MirrorProfile, TIME_TO_LIVE};
-use crate::bit_set::{below, members};
+use crate::lag::Rises;
+
+/// The content of one offset of the source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Entry {
+    /// No record.
+    Gap,
+    /// A record that the target does not have.
+    Missing,
+    /// A record that the target has.
+    InTarget,
+}
 
 /// A response in flight from the source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Response {
-    pub end: u8,
+    pub end: Offset,
     /// Ticks since the source read its end offset.
     pub age: u8,
 }
@@ -24,37 +36,24 @@ impl Response {
 }
 
 /// Returns a reading that is `age` ticks old. The meter's clock is always 0, so its time is `-age`.
-fn reading(offset: u8, age: u8) -> Reading {
+fn reading(offset: Offset, age: u8) -> Reading {
     Reading {
-        offset: offset.into(),
+        offset,
         at: TimeMs(-i64::from(age)),
     }
 }
 
 /// The source, the target, the task and the meter, with the history that the properties need.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MirrorState {
-    /// The source's log end offset.
-    pub(crate) end: u8,
-    /// Offsets of the source log that hold a record.
-    pub(crate) records: u8,
-    /// Offsets whose records are in the target.
-    pub(crate) in_target: u8,
-    /// The producers have stopped for good.
-    pub(crate) quiet: bool,
-    /// How often the source topic was recreated: 0 or 1.
-    pub(crate) recreated: u8,
-    pub(crate) restarts: u8,
-    /// The next offset that the task polls.
-    pub(crate) position: u8,
-    /// Records sent to the producer, starting with the first unacknowledged one.
-    pub(crate) in_flight: u8,
-    /// The subset of `in_flight` that is acknowledged.
-    pub(crate) acknowledged: u8,
-    /// The offset that a flush would store.
-    pub(crate) committable: Option<u8>,
+    /// The source's log, by offset.
+    pub(crate) log: SmallVec<[Entry; 16]>,
+    /// How often the source topic was recreated.
+    pub(crate) recreated: u32,
+    pub(crate) restarts: u32,
+    pub(crate) task: SourceTask,
     /// The offset in the offset store.
-    pub(crate) stored: Option<u8>,
+    pub(crate) stored: Option<Offset>,
     /// The response to a poll, while it is in flight.
     pub(crate) poll: Option<Response>,
     /// Ticks since the last poll returned.
@@ -64,29 +63,20 @@ pub struct MirrorState {
     /// Ticks since the last sample was taken.
     pub(crate) since_sample: u8,
     /// The meter's log end offset, if known. For `last-polled` it is the last polled offset.
-    pub(crate) leo: Option<u8>,
+    pub(crate) leo: Option<Offset>,
     /// Ticks since `leo` was read, up to `AGE_MAX`.
     pub leo_age: u8,
     /// The source's end offset at the time `leo` was read.
-    pub(crate) seen_end: u8,
-    /// `leo` was read after the producers had stopped.
-    pub(crate) seen_in_quiet: bool,
+    pub(crate) seen_end: Offset,
     /// `leo` was read from the current source topic, not from a deleted one.
     pub(crate) seen_this_topic: bool,
     /// The meter's last replicated offset.
-    pub(crate) lro: Option<u8>,
+    pub(crate) lro: Option<Offset>,
     /// Ticks since `lro` was set, up to `AGE_MAX`. Always 0 if the LRO does not expire.
     pub(crate) lro_age: u8,
     /// The lag that the meter reports, in records.
-    pub(super) lag: Option<i8>,
-    /// The last `lag` from an end offset that was read after the producers had stopped. It survives a restart.
-    pub(super) quiet_lag: Option<i8>,
-    /// [`Self::backlog`] at the time of `quiet_lag`.
-    pub(super) quiet_backlog: u8,
-    /// The last step raised `quiet_lag`.
-    pub(crate) rose: bool,
-    /// The last step raised `quiet_lag`, but not `quiet_backlog`.
-    pub(crate) rose_alone: bool,
+    pub(super) lag: Option<i64>,
+    pub(super) rises: Rises,
     /// `lag` exceeded [`Self::lag_limit`] when it was computed.
     pub(crate) overstated: bool,
     /// The last step, which was not a restart, lowered the LRO.
@@ -97,59 +87,64 @@ pub struct MirrorState {
 
 impl ReaderProgress for MirrorState {
     fn records(&self, offsets: Range<Offset>) -> i64 {
-        let offsets = below(offsets.end as u8) & !below(offsets.start as u8);
-        (self.records & offsets).count_ones().into()
+        self.offsets(|it| it != Entry::Gap)
+            .filter(|it| offsets.contains(it))
+            .count() as i64
     }
 
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
-        let unacknowledged = self.in_flight & !self.acknowledged;
-        let copied = self.in_target & below(self.position) & !unacknowledged;
-        members(copied).map(Offset::from).map(|at| at..at + 1)
+        self.offsets(|it| it == Entry::InTarget)
+            .filter(|&at| at < self.task.position() && self.unacknowledged().all(|it| it != at))
+            .map(|at| at..at + 1)
     }
 }
 
 impl MirrorState {
+    /// Returns the source's end offset.
+    pub(super) fn end(&self) -> Offset {
+        self.log.len() as Offset
+    }
+
+    /// Returns the first offset of a poll. The task starts again at 0 if a recreated topic ends below its position.
+    pub(super) fn poll_start(&self, end: Offset) -> Offset {
+        let position = self.task.position();
+        if end < position { 0 } else { position }
+    }
+
+    /// Returns the source's offsets whose entries match, in ascending order.
+    pub(super) fn offsets(&self, matches: impl Fn(Entry) -> bool) -> impl Iterator<Item = Offset> {
+        (0..)
+            .zip(&self.log)
+            .filter_map(move |(offset, &entry)| matches(entry).then_some(offset))
+    }
+
+    /// Returns the offsets of the records that wait for their callback, oldest first.
+    pub(super) fn unacknowledged(&self) -> impl Iterator<Item = Offset> {
+        self.task
+            .in_flight_records()
+            .filter_map(|(offset, is_acknowledged)| (!is_acknowledged).then_some(offset))
+    }
+
     /// Returns the lag that the meter reports, if it is known.
     pub fn reported(&self) -> Option<i64> {
-        self.lag.map(i64::from)
+        self.lag
     }
 
     /// Returns the highest lag that a profile may compute now from `seen_end`.
     pub(crate) fn lag_limit(&self, profile: MirrorProfile) -> i64 {
         let flushed = self.stored.filter(|_| profile.reads_flushes());
-        self.explained_lag(self.seen_end.into(), flushed.map(Offset::from))
+        self.explained_lag(self.seen_end, flushed)
     }
 
     /// Counts the records that the task still has to copy. After a restart these include records
     /// that the target already has.
-    pub(crate) fn backlog(&self) -> u8 {
-        self.backlog_in(0..self.end.into()) as u8
+    pub(crate) fn backlog(&self) -> i64 {
+        self.backlog_in(0..self.end())
     }
 
     /// Whether all records are in the target and acknowledged.
     pub(crate) fn is_done(&self) -> bool {
-        self.position >= self.end && self.in_flight == 0 && self.backlog() == 0
-    }
-
-    pub(super) fn task(&self) -> SourceTask {
-        let in_flight =
-            members(self.in_flight).map(|at| (Offset::from(at), self.acknowledged >> at & 1 == 1));
-        SourceTask::restored(
-            Offset::from(self.position),
-            self.committable.map(Offset::from),
-            in_flight,
-        )
-    }
-
-    pub(super) fn set_task(&mut self, task: &SourceTask) {
-        self.position = task.position() as u8;
-        self.committable = task.committable().map(|at| at as u8);
-        self.in_flight = 0;
-        self.acknowledged = 0;
-        for (at, acknowledged) in task.in_flight_records() {
-            self.in_flight |= 1 << at;
-            self.acknowledged |= u8::from(acknowledged) << at;
-        }
+        self.task.position() >= self.end() && self.task.in_flight() == 0 && self.backlog() == 0
     }
 
     /// Restores the meter, applies `update` to it, and stores the result.
@@ -164,7 +159,7 @@ impl MirrorState {
             reported: self.reported(),
         };
         let mut meter = LagMeter::restored(
-            profile.lag_rule(),
+            profile.formula(),
             profile.expires().then_some(TimeMs(TIME_TO_LIVE.into())),
             state,
         );
@@ -172,11 +167,11 @@ impl MirrorState {
         let state = meter.state();
         let age =
             |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at).as_millis() as u8);
-        self.leo = state.leo.map(|leo| leo.offset as u8);
+        self.leo = state.leo.map(|leo| leo.offset);
         self.leo_age = age(state.leo);
-        self.lro = state.lro.map(|lro| lro.offset as u8);
+        self.lro = state.lro.map(|lro| lro.offset);
         self.lro_age = if profile.expires() { age(state.lro) } else { 0 };
-        self.lag = state.reported.map(|lag| lag as i8);
+        self.lag = state.reported;
         result
     }
 }

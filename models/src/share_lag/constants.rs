@@ -2,15 +2,19 @@
 
 use std::fmt;
 
+use isrlab_sim::protocol::formula::{Formula, ShareFormula};
 use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
 use isrlab_sim::protocol::{Profile, TimeMs};
 use strum::IntoStaticStr;
 
 use crate::text::list_counts;
 
-/// How the lag is calculated, and which defect the leader has.
+/// How the lag is calculated, and which defect the leader has. The rules are those of Kafka 4.4, unless stated.
 #[derive(Clone, Copy, Debug, PartialEq, IntoStaticStr)]
 pub enum ShareProfile {
+    /// [`ShareFormula::EndMinusStart`]. All other profiles have the formula of KIP-1226.
+    #[strum(serialize = "end-minus-start")]
+    EndMinusStart,
     /// KIP-1226: the group coordinator first reads the share coordinator's summary (start offset
     /// and delivery complete count), then the log end offset.
     #[strum(serialize = "kip-1226")]
@@ -33,16 +37,13 @@ pub enum ShareProfile {
     /// The rules of Kafka 4.2 and 4.3.
     #[strum(serialize = "kafka-4.2")]
     Kafka42,
-    /// The rules of Kafka 4.4, whose share coordinator keeps the highest start offset and count.
-    #[strum(serialize = "kafka-4.4")]
-    Kafka44,
 }
 
 impl ShareProfile {
     pub(crate) const ALL: [Self; 8] = [
+        Self::EndMinusStart,
         Self::Kip1226,
         Self::Kafka42,
-        Self::Kafka44,
         Self::EndFirst,
         Self::NoFencing,
         Self::StartOffsetMovesBack,
@@ -54,7 +55,7 @@ impl ShareProfile {
     pub(super) fn covering(profile: Profile) -> Option<&'static str> {
         match profile.share? {
             ShareRules::Kafka42 | ShareRules::Kafka43 => Some(Self::Kafka42.name()),
-            ShareRules::Kafka44 => Some(Self::Kafka44.name()),
+            ShareRules::Kafka44 => Some(Self::Kip1226.name()),
             _ => None,
         }
     }
@@ -63,16 +64,28 @@ impl ShareProfile {
         self.into()
     }
 
-    /// Returns where the profile comes from.
-    pub(super) fn origin(self) -> &'static str {
+    pub(super) fn formula(self) -> ShareFormula {
         match self {
-            Self::Kip1226 => "proposal",
-            Self::Kafka42 | Self::Kafka44 => "released Kafka",
-            Self::EndFirst | Self::NoFencing => "deliberately broken",
-            Self::StartOffsetMovesBack | Self::LosesAcquired | Self::KeepsExpiredLocks => {
-                "the proposal with a bug of Kafka 4.0"
-            }
+            Self::EndMinusStart => ShareFormula::EndMinusStart,
+            _ => ShareFormula::Kip1226,
         }
+    }
+
+    /// Defines the profile in a few sentences.
+    pub(super) fn about(self) -> String {
+        let difference = match self {
+            Self::EndMinusStart | Self::Kip1226 => {
+                let formula = Formula::Share(self.formula());
+                return format!("{}. {}", formula.text(), formula.about());
+            }
+            Self::Kafka42 => "on Kafka 4.2 and 4.3, where a write can lower the saved progress",
+            Self::EndFirst => "the end offset is read first (deliberately wrong)",
+            Self::NoFencing => "outdated writes are saved (deliberately wrong)",
+            Self::StartOffsetMovesBack => "the start offset can move back (Kafka 4.0, 4.1)",
+            Self::LosesAcquired => "a new leader skips acquired records (Kafka 4.0)",
+            Self::KeepsExpiredLocks => "a record can stay acquired forever (Kafka 4.0, 4.1)",
+        };
+        format!("As kip-1226, but {difference}.")
     }
 
     pub(super) fn settings(self) -> ShareSettings {
@@ -82,7 +95,7 @@ impl ShareProfile {
         };
         ShareSettings {
             delivery_count_limit: ShareConstants::DELIVERIES,
-            max_record_locks: ShareConstants::RECORDS_MAX,
+            max_record_locks: u32::MAX,
             record_lock_duration_ms: TimeMs(1),
             defects: ShareDefects {
                 start_offset_moves_back: self == Self::StartOffsetMovesBack,
@@ -97,14 +110,14 @@ impl ShareProfile {
 /// The size of the model, and how often each fault may happen.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ShareConstants {
-    /// Records produced, 1 to 3.
+    /// Records produced.
     pub records: u32,
     /// Changes of the leader.
     pub failovers: u32,
-    /// Failed writes to the share coordinator.
-    pub failures: u32,
-    /// Whether a failed write is applied, with only its response lost.
-    pub lost_responses: bool,
+    /// Writes that never reach the share coordinator.
+    pub lost_writes: u32,
+    /// Writes that are applied, but whose response is lost.
+    pub lost_responses: u32,
     /// Moves of the log start offset.
     pub log_moves: u32,
     /// Resets of the group's offset.
@@ -114,7 +127,6 @@ pub struct ShareConstants {
 impl ShareConstants {
     /// `group.share.delivery.count.limit`
     pub(super) const DELIVERIES: u16 = 2;
-    pub(super) const RECORDS_MAX: u32 = 3;
     /// Maximum writes in flight from the leader to the share coordinator.
     pub(super) const WRITES: usize = 2;
 
@@ -123,8 +135,8 @@ impl ShareConstants {
         Self {
             records,
             failovers: 0,
-            failures: 0,
-            lost_responses: false,
+            lost_writes: 0,
+            lost_responses: 0,
             log_moves: 0,
             alterations: 0,
         }
@@ -133,15 +145,11 @@ impl ShareConstants {
 
 impl fmt::Display for ShareConstants {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let write = if self.lost_responses {
-            "lost write response"
-        } else {
-            "lost write"
-        };
         f.write_str(&list_counts(&[
             (self.records, "record"),
             (self.failovers, "fail-over"),
-            (self.failures, write),
+            (self.lost_writes, "lost write"),
+            (self.lost_responses, "lost write response"),
             (self.log_moves, "log start move"),
             (self.alterations, "offset reset"),
         ]))

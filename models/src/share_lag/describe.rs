@@ -8,6 +8,7 @@ use stateright::Model;
 use super::constants::{ShareConstants, ShareProfile};
 use super::model::{ShareAction, ShareLag, properties};
 use super::state::{InFlightWrite, ShareLagState};
+use crate::lag::REPORTED_LAG;
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{broker, or_unknown};
 
@@ -15,7 +16,7 @@ fn write_text(write: &InFlightWrite) -> String {
     let state = write.state.name().to_lowercase();
     format!(
         "{}'s write (record {} {state})",
-        broker(write.leader_epoch),
+        broker(write.leader_epoch as usize),
         write.offset
     )
 }
@@ -34,8 +35,8 @@ impl Describe for ShareLag {
 
     fn has_kind(&self, kind: &str) -> bool {
         match kind {
-            "write-lost" => self.constants.failures > 0 && !self.constants.lost_responses,
-            "response-lost" => self.constants.failures > 0 && self.constants.lost_responses,
+            "write-lost" => self.constants.lost_writes > 0,
+            "response-lost" => self.constants.lost_responses > 0,
             "fail-over" => self.constants.failovers > 0,
             "move-log-start" => self.constants.log_moves > 0,
             "alter" | "read-again" => self.constants.alterations > 0,
@@ -44,14 +45,15 @@ impl Describe for ShareLag {
     }
 
     fn title(&self) -> String {
-        format!("share-lag {}, {}", self.profile.name(), self.constants)
+        format!("share-lag {}, {}", self.name(), self.constants)
     }
 
     fn bound(&self) -> String {
         let (writes, deliveries) = (ShareConstants::WRITES, ShareConstants::DELIVERIES);
         format!(
-            "{}, {writes} writes in flight, {deliveries} deliveries",
-            self.constants
+            "{}, {writes} writes in flight, {deliveries} deliveries per record, Kafka {}",
+            self.constants,
+            self.profile.settings().rules.name()
         )
     }
 
@@ -78,7 +80,9 @@ impl Describe for ShareLag {
         match action {
             ShareAction::Produce => Some((producer, leader)),
             ShareAction::Acquire { .. } => Some((leader, member)),
-            ShareAction::Accept { .. } | ShareAction::Release { .. } => Some((member, leader)),
+            ShareAction::Accept { .. }
+            | ShareAction::Release { .. }
+            | ShareAction::Reject { .. } => Some((member, leader)),
             ShareAction::WriteArrives | ShareAction::ResponseLost => {
                 Some((leader, share_coordinator))
             }
@@ -96,8 +100,10 @@ impl Describe for ShareLag {
     }
 
     fn action_label(&self, from: &ShareLagState, action: &ShareAction) -> String {
-        let to = self.next_state(from, *action).unwrap_or(*from);
-        let leader = broker(to.leader_epoch);
+        let to = self
+            .next_state(from, *action)
+            .unwrap_or_else(|| from.clone());
+        let leader = broker(to.leader_epoch as usize);
         let summary = summary_text(&to);
         let write = from.writes[0].as_ref().map_or(String::new(), write_text);
         let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
@@ -106,10 +112,10 @@ impl Describe for ShareLag {
         }
         let label = match *action {
             ShareAction::Produce => format!("a producer writes record {}", from.log_end),
-            ShareAction::Stop => "the producers stop".to_owned(),
             ShareAction::Acquire { offset } => format!("the member acquires record {offset}"),
             ShareAction::Accept { offset } => format!("the member accepts record {offset}"),
             ShareAction::Release { offset } => format!("the member releases record {offset}"),
+            ShareAction::Reject { offset } => format!("the member rejects record {offset}"),
             ShareAction::Expire { offset } => format!("the lock of record {offset} expires"),
             ShareAction::WriteArrives => {
                 format!("{write} reaches the share coordinator, which then has {summary}")
@@ -121,7 +127,7 @@ impl Describe for ShareLag {
             ),
             ShareAction::FailOver => format!(
                 "{} fails; {leader} takes over, and reads {summary}",
-                broker(from.leader_epoch)
+                broker(from.leader_epoch as usize)
             ),
             ShareAction::MoveLogStart { offset } => {
                 format!("the records below offset {offset} are deleted")
@@ -164,10 +170,13 @@ impl Describe for ShareLag {
                 } else {
                     ""
                 };
+                let deliveries = match slot.deliveries {
+                    0 => String::new(),
+                    count => format!(" × {count}"),
+                };
                 Some(format!(
-                    "{offset}: {} × {}{pending}{expired}",
-                    record_state.name(),
-                    slot.deliveries
+                    "{offset}: {}{deliveries}{pending}{expired}",
+                    record_state.name()
                 ))
             });
         let persisted = state
@@ -177,7 +186,7 @@ impl Describe for ShareLag {
         vec![
             Variable::new("log: start", state.log_start),
             Variable::new("log: end", state.log_end),
-            Variable::new("leader: epoch", state.leader_epoch),
+            Variable::new("leader: epoch", i64::from(state.leader_epoch)),
             Variable::new("leader: start offset", state.start_offset),
             Variable::new("leader: end offset", state.end_offset),
             Variable::new("leader: records", Value::seq(records)),
@@ -188,15 +197,9 @@ impl Describe for ShareLag {
             Variable::new("persisted: start offset", state.persisted.start_offset),
             Variable::new("persisted: count", or_unknown(state.persisted.count)),
             Variable::new("persisted: records", Value::set(persisted)),
-            Variable::new(
-                "lag, if answered now",
-                or_unknown(self.lag_if_reported(state)),
-            ),
+            Variable::new(REPORTED_LAG, or_unknown(self.lag_if_reported(state))),
             Variable::new("backlog", state.backlog()),
-            Variable::new(
-                "last lag since producers stopped",
-                or_unknown(state.last_quiet_lag.map(i64::from)),
-            ),
+            Variable::new("previous lag", or_unknown(state.rises.last_lag())),
         ]
     }
 }

@@ -4,13 +4,17 @@
 //! computes the lag from two *readings*: the share coordinator's *summary* (start offset and delivery complete count),
 //! and the log end offset.
 //!
-//! A member acquires and acknowledges records, or lets their locks expire. Writes to the share coordinator can be late
+//! A member acquires records. It accepts, releases or rejects them, or lets their locks expire.
+//! Writes to the share coordinator can be late
 //! or lost, and so can their responses. Leaders fail, the log start moves, and an operator resets (*alters*) the group's
 //! offset. The rules are those of [`isrlab_sim::protocol::share`].
 
-use crate::check::summary::NO_FAULTS;
-use crate::check::{Check, Condition, Models, Results, StateSpace};
-use crate::lag_summary::{monotonicity, recommendation, set_summary};
+use std::sync::Arc;
+
+use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
+
+use crate::check::{Check, Models};
+use crate::lag::{self, Fault, LagModel};
 use crate::parameter::Parameter;
 
 mod constants;
@@ -22,109 +26,121 @@ mod steps;
 pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
 
-/// No faults. The 0 records are replaced by the `records` parameter.
-const NO_FAULT: ShareConstants = ShareConstants::no_fault(0);
-
-/// The sets of allowed faults. Each profile is checked once under each set.
-const CONDITIONS: [Condition<ShareConstants>; 6] = [
-    Condition {
-        name: "no-fault",
-        when: NO_FAULTS,
-        faults: NO_FAULT,
-    },
-    Condition {
-        name: "fail-over",
-        when: "after a fail-over",
-        faults: ShareConstants {
-            failovers: 1,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "write-lost",
-        when: "after a lost write",
-        faults: ShareConstants {
-            failures: 1,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "response-lost",
-        when: "after a lost response",
-        faults: ShareConstants {
-            failures: 1,
-            lost_responses: true,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "deletion",
-        when: "after a deletion",
-        faults: ShareConstants {
-            log_moves: 1,
-            ..NO_FAULT
-        },
-    },
-    Condition {
-        name: "offset-reset",
-        when: "after an offset reset",
-        faults: ShareConstants {
-            alterations: 1,
-            ..NO_FAULT
-        },
-    },
-];
-
 pub(crate) static CHECK: Check = Check {
     name: "share-lag",
     alias: Some("kip-1226"),
-    about: "The reported lag of a share partition (KIP-1226)",
+    about: "The lag of a share group, whose members finish records in any order (KIP-1226)",
     parameters: &[
         Parameter::names(
             "profile",
             || ShareProfile::ALL.map(ShareProfile::name).to_vec(),
-            "Check only this profile; repeatable. kip-1226 is the proposal, kafka-* are releases, \
-             bug-* add a fixed bug of Kafka, and broken-* are deliberately wrong \
-             [default: kip-1226, kafka-4.4]",
+            "Check only this profile; repeatable. The defaults are the formulas end-minus-start and \
+             kip-1226, on Kafka 4.4. The others vary kip-1226: bug-* add a fixed bug of Kafka, and \
+             broken-* are deliberately wrong",
         )
         .covering(ShareProfile::covering),
-        Parameter::names(
-            "condition",
-            || CONDITIONS.map(|condition| condition.name).to_vec(),
-            "Check only this condition; repeatable",
-        ),
+lag::rule_parameter("Also check your own formula, such as 'end_offset - start_offset'; repeatable"),
+lag::SET,
+lag::condition_parameter::<ShareLag>(),
         Parameter::flag("all", "Check every profile").keeps_survey(),
-        Parameter::number("records", 2, "Number of records produced (1 to 3)"),
+        Parameter::number("records", 2, "Number of records produced"),
     ],
-    models: Models::Listed(|values| {
-        let profiles = values.chosen_or(
-            "profile",
-            &ShareProfile::ALL,
-            ShareProfile::name,
-            |profile| matches!(profile, ShareProfile::Kip1226 | ShareProfile::Kafka44),
-        );
-        let conditions = values.chosen("condition", &CONDITIONS, |it| it.name);
-        let records = values.number("records");
-        StateSpace::matrix(&conditions, &profiles, |profile, faults| {
-            let model = ShareLag::new(profile, ShareConstants { records, ..faults })?;
-            Ok(StateSpace::new(profile.name(), model))
-        })
-    }),
-    summarize,
+    models: Models::Listed(lag::state_spaces::<ShareLag>),
+    summarize: |results| {
+        results.secondary = &["start-offset-never-back","no-record-lost","acquired-until-expiry","count-never-falls"];
+        lag::summarize::<ShareLag>(results);
+    },
 };
 
-fn summarize(results: &mut Results) {
-    let mut summary = monotonicity(results);
-    let formula =
-        "end offset − start offset − delivery complete count, with the end offset read last";
-    summary.extend(recommendation(
-        results,
-        ShareProfile::Kip1226.name(),
-        formula,
-    ));
-    let origins = ShareProfile::ALL.map(|profile| (profile.name(), profile.origin()));
-    set_summary(results, summary, &origins);
-    let terms =
-        "Backlog: the records that the group has not finished. Writes go to the share coordinator.";
-    results.searched.push(terms.to_owned());
+impl LagModel for ShareLag {
+    type Profile = ShareProfile;
+    type Constants = ShareConstants;
+
+    const READER: ReaderKind = ReaderKind::ShareGroup;
+    const PROFILES: &[ShareProfile] = &ShareProfile::ALL;
+    const DEFAULT_PROFILES: &[ShareProfile] = &[ShareProfile::EndMinusStart, Self::RECOMMENDED];
+    const RECOMMENDED: ShareProfile = ShareProfile::Kip1226;
+    const FAULTS: &[Fault<ShareConstants>] = &[
+        Fault {
+            name: "fail-over",
+            when: "after a fail-over",
+            about: "Another broker becomes the leader, and loads the saved progress.",
+            is_default: true,
+            allow: |it| it.failovers = 1,
+        },
+        Fault {
+            name: "write-lost",
+            when: "after a lost write",
+            about: "One write fails, and is not saved.",
+            is_default: true,
+            allow: |it| it.lost_writes = 1,
+        },
+        Fault {
+            name: "response-lost",
+            when: "after a lost response",
+            about: "One write is saved, but the leader treats it as failed.",
+            is_default: true,
+            allow: |it| it.lost_responses = 1,
+        },
+        Fault {
+            name: "deletion",
+            when: "after a deletion",
+            about: "The oldest records are deleted, finished or not.",
+            is_default: true,
+            allow: |it| it.log_moves = 1,
+        },
+        Fault {
+            name: "offset-reset",
+            when: "after an offset reset",
+            about: "An operator moves the group's start offset, forward or back.",
+            is_default: true,
+            allow: |it| it.alterations = 1,
+        },
+    ];
+    const TERMS: &[(&str, &str)] = &[
+        (
+            "finished",
+            "Accepted or rejected by a member, or delivered too often.",
+        ),
+        (
+            "write",
+            "The leader saves the group's progress. Formulas read the saved values.",
+        ),
+        (
+            "start_offset",
+            "All records below it are finished. The saved one is a write behind.",
+        ),
+        (
+            "delivery_complete_count",
+            "The number of finished records from the start offset on.",
+        ),
+        (
+            "end_offset",
+            "The next offset of the partition. Read it after the other two.",
+        ),
+    ];
+
+    fn name_of(profile: ShareProfile) -> &'static str {
+        profile.name()
+    }
+
+    fn about(profile: ShareProfile) -> String {
+        profile.about()
+    }
+
+    fn no_fault(records: u32) -> ShareConstants {
+        ShareConstants::no_fault(records)
+    }
+
+    fn build(
+        profile: ShareProfile,
+        own: Option<Arc<OwnFormula>>,
+        constants: ShareConstants,
+    ) -> Self {
+        Self {
+            profile,
+            own,
+            constants,
+        }
+    }
 }

@@ -3,11 +3,18 @@
 //! The *state epoch* rises with each reset of the group's offset. The share coordinator uses it to
 //! reject writes from before the reset.
 
+use std::ops::Range;
+
+use isrlab_sim::properties::lag::ReaderProgress;
+use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{OffsetRange, RecordState, StateBatch};
+use smallvec::SmallVec;
 
 use super::constants::ShareConstants;
+use crate::lag::Rises;
 
-const RECORDS: usize = ShareConstants::RECORDS_MAX as usize;
+/// An item for each offset below the log's end offset.
+type ByOffset<T> = SmallVec<[T; 4]>;
 
 /// The leader's view of a record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -15,7 +22,7 @@ pub(crate) struct RecordSlot {
     /// `None` if the record is not in flight.
     pub state: Option<RecordState>,
     /// The record's delivery count.
-    pub deliveries: u8,
+    pub deliveries: u16,
     /// The write that persists `state` is in flight.
     pub pending: bool,
     /// Its acquisition lock has not expired.
@@ -25,15 +32,15 @@ pub(crate) struct RecordSlot {
 /// A write of one record's state to the share coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct InFlightWrite {
-    pub leader_epoch: u8,
-    pub state_epoch: u8,
-    pub start_offset: u8,
+    pub leader_epoch: i32,
+    pub state_epoch: i32,
+    pub start_offset: Offset,
     /// The delivery complete count.
-    pub count: u8,
+    pub count: Offset,
     /// The offset of the record whose state is written.
-    pub offset: u8,
+    pub offset: Offset,
     pub state: RecordState,
-    pub deliveries: u8,
+    pub deliveries: u16,
     pub kind: WriteKind,
 }
 
@@ -46,36 +53,34 @@ pub(crate) enum WriteKind {
 }
 
 /// The share coordinator's state.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PersistedState {
     /// The epoch of the last leader that read or wrote.
-    pub leader_epoch: u8,
-    pub state_epoch: u8,
-    pub start_offset: u8,
+    pub leader_epoch: i32,
+    pub state_epoch: i32,
+    pub start_offset: Offset,
     /// The delivery complete count, if it is known.
-    pub count: Option<u8>,
-    /// By offset. `None` if nothing is stored for the record.
-    pub states: [Option<RecordState>; RECORDS],
-    /// The delivery count of each record, by offset.
-    pub deliveries: [u8; RECORDS],
+    pub count: Option<Offset>,
+    /// The state and the delivery count. `None` if nothing is stored for the record.
+    pub records: ByOffset<Option<(RecordState, u16)>>,
 }
 
 impl PersistedState {
     /// Returns a batch for each stored record from the start offset on.
     pub(super) fn batches(&self) -> impl Iterator<Item = StateBatch> {
-        (self.start_offset..RECORDS as u8).filter_map(|offset| {
-            let index = usize::from(offset);
-            Some(batch(offset, self.states[index]?, self.deliveries[index]))
+        (0..).zip(&self.records).filter_map(|(offset, &record)| {
+            let (state, deliveries) = record?;
+            Some(batch(offset, state, deliveries))
         })
     }
 }
 
 /// Returns a batch of one record.
-pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatch {
+pub(super) fn batch(offset: Offset, state: RecordState, deliveries: u16) -> StateBatch {
     StateBatch {
-        range: OffsetRange::new(offset.into(), offset.into()),
+        range: OffsetRange::new(offset, offset),
         state,
-        delivery_count: deliveries.into(),
+        delivery_count: deliveries,
     }
 }
 
@@ -85,27 +90,24 @@ pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatc
 /// `broken-read-order` the log end offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Reading {
-    pub offset: u8,
+    pub offset: Offset,
     /// The summary's delivery complete count, if it is known.
-    pub count: Option<u8>,
+    pub count: Option<Offset>,
 }
 
 /// The log, the leader and both coordinators, with the history that the properties need.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ShareLagState {
-    pub(crate) log_start: u8,
-    pub(crate) log_end: u8,
-    /// Nothing is produced any more.
-    pub(crate) quiet: bool,
-    pub(crate) leader_epoch: u8,
+    pub(crate) log_start: Offset,
+    pub(crate) log_end: Offset,
+    pub(crate) leader_epoch: i32,
     /// The leader's copy of the state epoch.
-    pub(crate) state_epoch: u8,
+    pub(crate) state_epoch: i32,
     /// The share-partition start offset (SPSO).
-    pub(crate) start_offset: u8,
+    pub(crate) start_offset: Offset,
     /// The share-partition end offset (SPEO), exclusive.
-    pub(crate) end_offset: u8,
-    /// Indexed by offset.
-    pub(crate) records: [RecordSlot; RECORDS],
+    pub(crate) end_offset: Offset,
+    pub(crate) records: ByOffset<RecordSlot>,
     /// The writes in flight, oldest first.
     pub(crate) writes: [Option<InFlightWrite>; ShareConstants::WRITES],
     pub(crate) persisted: PersistedState,
@@ -113,24 +115,19 @@ pub struct ShareLagState {
     pub(crate) read: Option<Reading>,
     /// The share coordinator's summary has not changed since `read`.
     pub(crate) read_is_current: bool,
-    /// The last lag reported while `quiet`.
-    pub(crate) last_quiet_lag: Option<i8>,
-    /// Failed writes so far.
-    pub(crate) failures: u8,
+    pub(crate) rises: Rises,
+    /// Lost writes so far.
+    pub(crate) lost_writes: u32,
+    /// Lost responses so far.
+    pub(crate) lost_responses: u32,
     /// Moves of the log start offset so far.
-    pub(crate) log_moves: u8,
-    /// Bit set of the finished records: in a persisted terminal state, deleted from the log, or below a reset offset.
-    pub(crate) done: u8,
+    pub(crate) log_moves: u32,
+    /// Whether each record was ever finished: in a persisted terminal state, deleted from the log, or below a reset offset.
+    pub(crate) done: ByOffset<bool>,
     /// The highest SPSO since the last reset.
-    pub(crate) start_offset_max: u8,
-    /// The backlog has risen while `quiet`, after `read`.
+    pub(crate) start_offset_max: Offset,
+    /// The backlog has risen without new records, after `read`.
     pub(crate) backlog_rose_since_read: bool,
-    /// The backlog has risen after the first reading of `last_quiet_lag`.
-    pub(crate) backlog_rose: bool,
-    /// The last step raised `last_quiet_lag`.
-    pub(crate) rose: bool,
-    /// The last step raised `last_quiet_lag` without `backlog_rose`.
-    pub(crate) rose_alone: bool,
     /// The last step, which was not a reset, lowered the persisted delivery complete count.
     pub(crate) count_fell: bool,
 }
@@ -141,22 +138,36 @@ impl ShareLagState {
         self.state_epoch == self.persisted.state_epoch
     }
 
-    /// Counts the records that the group has not finished. A record is not finished while the
-    /// leader waits for the write of its acknowledgement.
+    /// Counts the records of the log that the group has not finished.
     pub(super) fn backlog(&self) -> i64 {
-        if !self.leader_is_current() {
-            return (self.log_end - self.persisted.start_offset.max(self.log_start)).into();
-        }
-        (self.start_offset.max(self.log_start)..self.log_end)
-            .map(|offset| self.records[usize::from(offset)])
-            .filter(|slot| slot.pending || !slot.state.is_some_and(RecordState::is_terminal))
-            .count() as i64
+        self.backlog_in(0..self.log_end)
     }
 
-    /// Returns the offsets that the leader tracks, as a bit set.
-    pub(super) fn tracked(&self) -> u8 {
-        (0..).zip(&self.records).fold(0, |set, (offset, record)| {
-            set | u8::from(record.state.is_some()) << offset
-        })
+    /// Appends a record to the log.
+    pub(super) fn produce(&mut self) {
+        self.log_end += 1;
+        self.records.push(RecordSlot::default());
+        self.persisted.records.push(None);
+        self.done.push(false);
+    }
+
+    pub(super) fn mark_done(&mut self, offsets: Range<Offset>) {
+        self.done[offsets.start as usize..offsets.end as usize].fill(true);
+    }
+}
+
+impl ReaderProgress for ShareLagState {
+    /// Deleted records are finished. A record is not, while the leader waits for the write of its acknowledgement.
+    fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
+        let (start, records) = if self.leader_is_current() {
+            (self.start_offset, &self.records[..])
+        } else {
+            (self.persisted.start_offset, &[][..])
+        };
+        let start = start.max(self.log_start);
+        let settled = (0..).zip(records).filter(move |(at, slot)| {
+            *at >= start && !slot.pending && slot.state.is_some_and(RecordState::is_terminal)
+        });
+        std::iter::once(0..start).chain(settled.map(|(at, _)| at..at + 1))
     }
 }

@@ -7,8 +7,7 @@ use isrlab_sim::protocol::share::{
 use isrlab_sim::protocol::{Offset, TimeMs};
 
 use super::constants::ShareProfile;
-use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, WriteKind, batch};
-use crate::bit_set::below;
+use super::state::{InFlightWrite, RecordSlot, ShareLagState, WriteKind, batch};
 
 /// The only member of the share group.
 pub(super) const MEMBER: MemberId = 1;
@@ -22,12 +21,14 @@ pub(super) enum WriteOutcome {
 }
 
 /// Derives a write's id from its record, so that the state needs no counter.
-fn write_id(offset: u8, kind: WriteKind) -> u64 {
-    u64::from(offset)
-        + match kind {
-            WriteKind::Awaited => 100,
-            WriteKind::Background => 200,
-        }
+fn write_id(offset: Offset, kind: WriteKind) -> u64 {
+    // The protocol numbers its own writes from 0.
+    u64::MAX - (2 * offset as u64 + kind as u64)
+}
+
+/// Returns the delivery count to store. No rule reads that of a finished record, so the search need not tell them apart.
+fn deliveries(count: u16, is_finished: bool) -> u16 {
+    if is_finished { 0 } else { count }
 }
 
 impl ShareLagState {
@@ -37,7 +38,7 @@ impl ShareLagState {
             let state = slot.state?;
             let record = Record {
                 state,
-                delivery_count: slot.deliveries.into(),
+                delivery_count: slot.deliveries,
                 member: if state == RecordState::Acquired {
                     MEMBER
                 } else {
@@ -45,41 +46,38 @@ impl ShareLagState {
                 },
                 lock: slot.locked.then_some(Lock {
                     deadline: TimeMs::ZERO,
-                    number: u64::from(offset),
+                    number: offset as u64,
                 }),
                 pending: slot
                     .pending
                     .then(|| (write_id(offset, WriteKind::Awaited), MEMBER)),
             };
-            Some((Offset::from(offset), record))
+            Some((offset, record))
         });
-        let leader_epoch = i32::from(self.leader_epoch);
-        let state_epoch = i32::from(self.state_epoch);
-        let offsets = Offset::from(self.start_offset)..Offset::from(self.end_offset);
         SharePartition::restored(
             profile.settings(),
-            leader_epoch,
-            state_epoch,
-            offsets,
+            self.leader_epoch,
+            self.state_epoch,
+            self.start_offset..self.end_offset,
             records,
         )
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.
     fn set_partition(&mut self, partition: &SharePartition) {
-        self.start_offset = partition.start_offset() as u8;
-        self.end_offset = partition.end_offset() as u8;
+        self.start_offset = partition.start_offset();
+        self.end_offset = partition.end_offset();
         self.start_offset_max = self.start_offset_max.max(self.start_offset);
-        self.records = Default::default();
+        self.records.fill(RecordSlot::default());
         for (range, record) in partition.runs() {
             for at in range.first..=range.last {
                 self.records[at as usize] = RecordSlot {
                     state: Some(record.state),
-                    deliveries: record.delivery_count as u8,
+                    deliveries: deliveries(record.delivery_count, record.is_settled()),
                     pending: record.pending.is_some(),
                     locked: record.lock.is_some(),
                 };
-                self.done |= u8::from(record.is_settled()) << at;
+                self.done[at as usize] |= record.is_settled();
             }
         }
     }
@@ -106,52 +104,50 @@ impl ShareLagState {
     pub(super) fn share_state(&self) -> ShareState {
         let persisted = &self.persisted;
         ShareState::restored(
-            persisted.state_epoch.into(),
-            persisted.leader_epoch.into(),
-            persisted.start_offset.into(),
-            persisted.count.map_or(UNKNOWN_COUNT, Offset::from),
+            persisted.state_epoch,
+            persisted.leader_epoch,
+            persisted.start_offset,
+            persisted.count.unwrap_or(UNKNOWN_COUNT),
             persisted.batches().collect(),
         )
     }
 
     pub(super) fn set_share_state(&mut self, state: &ShareState) {
         let summary = state.summary();
-        let before = self.persisted;
-        self.persisted = PersistedState {
-            leader_epoch: summary.leader_epoch as u8,
-            state_epoch: summary.state_epoch as u8,
-            start_offset: summary.start_offset as u8,
-            count: summary.delivery_complete_count.try_into().ok(),
-            ..PersistedState::default()
-        };
+        let count = Some(summary.delivery_complete_count).filter(|&it| it != UNKNOWN_COUNT);
+        let persisted = &mut self.persisted;
+        self.read_is_current &=
+            (summary.start_offset, count) == (persisted.start_offset, persisted.count);
+        self.count_fell |= count < persisted.count;
+        persisted.leader_epoch = summary.leader_epoch;
+        persisted.state_epoch = summary.state_epoch;
+        persisted.start_offset = summary.start_offset;
+        persisted.count = count;
+        persisted.records.fill(None);
         for batch in state.batches() {
             for at in batch.range.first..=batch.range.last {
-                self.persisted.states[at as usize] = Some(batch.state);
-                self.persisted.deliveries[at as usize] = batch.delivery_count as u8;
+                persisted.records[at as usize] = Some((batch.state, batch.delivery_count));
             }
         }
-        let summary_unchanged = (before.start_offset, before.count)
-            == (self.persisted.start_offset, self.persisted.count);
-        self.read_is_current &= summary_unchanged;
-        self.count_fell |= self.persisted.count < before.count;
     }
 
     /// The leader reads the persisted state, after its election or after it was fenced.
     pub(super) fn read_state(&mut self, profile: ShareProfile) {
         let mut state = self.share_state();
-        let mut partition = SharePartition::new(profile.settings(), i32::from(self.leader_epoch));
-        let log_start = Offset::from(self.log_start);
+        let mut partition = SharePartition::new(profile.settings(), self.leader_epoch);
+        let log_start = self.log_start;
         let read = state
-            .read(i32::from(self.leader_epoch))
+            .read(self.leader_epoch)
             .expect("leader epochs only increase");
-        let altered = read.state_epoch() != i32::from(self.state_epoch);
-        self.state_epoch = read.state_epoch() as u8;
+        let altered = read.state_epoch() != self.state_epoch;
+        self.state_epoch = read.state_epoch();
         partition
             .initialize(Ok(read), log_start)
             .expect("the persisted state is valid");
         partition.log_start_moved(log_start);
         if altered {
-            self.done = below(self.persisted.start_offset.max(self.log_start));
+            self.done.fill(false);
+            self.mark_done(0..self.persisted.start_offset.max(self.log_start));
             self.start_offset_max = 0;
         }
         for batch in state
@@ -159,7 +155,7 @@ impl ShareLagState {
             .iter()
             .filter(|batch| batch.state.is_terminal())
         {
-            self.done |= below(batch.range.last as u8 + 1) & !below(batch.range.first as u8);
+            self.mark_done(batch.range.first..batch.range.last + 1);
         }
         self.set_share_state(&state);
         self.set_partition(&partition);
@@ -170,13 +166,14 @@ impl ShareLagState {
         let write = self.writes[0]?;
         self.writes = [self.writes[1], None];
         let mut succeeded = outcome == WriteOutcome::Delivered;
-        self.failures += u8::from(!succeeded);
+        self.lost_writes += u32::from(outcome == WriteOutcome::RequestLost);
+        self.lost_responses += u32::from(outcome == WriteOutcome::ResponseLost);
         if outcome != WriteOutcome::RequestLost {
             let mut state = self.share_state();
             let mut request = to_protocol(&write);
             if profile == ShareProfile::NoFencing {
-                request.leader_epoch = self.persisted.leader_epoch.into();
-                request.state_epoch = self.persisted.state_epoch.into();
+                request.leader_epoch = self.persisted.leader_epoch;
+                request.state_epoch = self.persisted.state_epoch;
             }
             succeeded &= state.write(&request, profile.settings().rules).is_ok();
             self.set_share_state(&state);
@@ -184,7 +181,7 @@ impl ShareLagState {
         if write.leader_epoch == self.leader_epoch && write.state_epoch == self.state_epoch {
             let mut partition = self.partition(profile);
             partition.complete_write(write_id(write.offset, write.kind), succeeded);
-            self.done |= u8::from(succeeded && write.state.is_terminal()) << write.offset;
+            self.done[write.offset as usize] |= succeeded && write.state.is_terminal();
             self.set_partition(&partition);
         }
         Some(())
@@ -196,13 +193,13 @@ fn from_protocol(write: &StateWrite, kind: WriteKind) -> InFlightWrite {
         panic!("each record of the model is a batch of its own")
     };
     InFlightWrite {
-        leader_epoch: write.leader_epoch as u8,
-        state_epoch: write.state_epoch as u8,
-        start_offset: write.start_offset as u8,
-        count: write.delivery_complete_count as u8,
-        offset: batch.range.first as u8,
+        leader_epoch: write.leader_epoch,
+        state_epoch: write.state_epoch,
+        start_offset: write.start_offset,
+        count: write.delivery_complete_count,
+        offset: batch.range.first,
         state: batch.state,
-        deliveries: batch.delivery_count as u8,
+        deliveries: deliveries(batch.delivery_count, batch.state.is_terminal()),
         kind,
     }
 }
@@ -210,10 +207,10 @@ fn from_protocol(write: &StateWrite, kind: WriteKind) -> InFlightWrite {
 fn to_protocol(write: &InFlightWrite) -> StateWrite {
     StateWrite {
         number: write_id(write.offset, write.kind),
-        leader_epoch: write.leader_epoch.into(),
-        state_epoch: write.state_epoch.into(),
-        start_offset: write.start_offset.into(),
-        delivery_complete_count: write.count.into(),
+        leader_epoch: write.leader_epoch,
+        state_epoch: write.state_epoch,
+        start_offset: write.start_offset,
+        delivery_complete_count: write.count,
         batches: vec![batch(write.offset, write.state, write.deliveries)],
     }
 }

@@ -6,8 +6,9 @@ use isrlab_sim::protocol::timestamp::TimestampType::{self, CreateTime, LogAppend
 use itertools::Itertools;
 
 use super::profile::CONDITIONS;
+use crate::check::summary::set_summary;
 use crate::check::{Cell, Results};
-use crate::lag_summary::{cells, holds_when, set_summary, violated_when};
+use crate::text::listed;
 
 pub(super) fn summarize(results: &mut Results) {
     let holds = |property: Property| holds_when(results, property.name());
@@ -46,7 +47,7 @@ pub(super) fn summarize(results: &mut Results) {
         .collect_vec();
     results.define("Conditions", conditions);
     results.secondary = &["whole-batch-or-nothing", "index-lookup", "binary-search"];
-    set_summary(results, summary.into_iter().flatten().collect(), &[]);
+    set_summary(results, summary.into_iter().flatten().collect());
 }
 
 fn is_under(cell: &Cell, condition: &str) -> bool {
@@ -64,4 +65,52 @@ fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Ver
         .map(|cell| cell.verdict)
         .dedup()
         .collect()
+}
+
+/// Returns the results of one property.
+fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {
+    results
+        .matrix
+        .iter()
+        .filter(|cell| cell.property == property)
+        .collect()
+}
+
+/// Returns the names of the profiles that were checked.
+fn profiles(results: &Results) -> Vec<&str> {
+    results
+        .matrix
+        .iter()
+        .map(|cell| cell.profile.as_str())
+        .unique()
+        .collect()
+}
+
+/// Lists the conditions under which a property holds for every profile. `None` if there are none.
+fn holds_when(results: &Results, property: &str) -> Option<String> {
+    let cells = cells(results, property);
+    let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
+    conditions.retain(|when| {
+        cells
+            .iter()
+            .all(|cell| cell.when != *when || cell.verdict == Verdict::Holds)
+    });
+    (!conditions.is_empty()).then(|| listed(&conditions, "and"))
+}
+
+/// Lists the conditions of the violations among `cells`, and names the profiles unless all are affected.
+fn violated_when(results: &Results, mut cells: Vec<&Cell>) -> Option<String> {
+    cells.retain(|cell| cell.verdict == Verdict::Violated);
+    let phrase = |cells: &[&Cell]| {
+        if cells.len() == profiles(results).len() {
+            return cells[0].when.to_owned();
+        }
+        let names = cells.iter().map(|cell| &cell.profile).join(", ");
+        format!("{} ({names})", cells[0].when)
+    };
+    let phrases = cells
+        .chunk_by(|a, b| a.when == b.when)
+        .map(phrase)
+        .collect_vec();
+    (!phrases.is_empty()).then(|| listed(&phrases, "or"))
 }

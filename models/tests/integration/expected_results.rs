@@ -31,7 +31,7 @@ const LARGE: [(&str, usize); 5] = [
         8,
     ),
     ("mirror-lag --all", 6 * (6 * 9 + 1)),
-    ("share-lag --all", 6 * 8 * 9),
+    ("share-lag --all", 6 * 8 * 10),
 ];
 
 fn assert_as_expected(checks: &[(&str, usize)]) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_checker::Verdict;
+use isrlab_checker::{Describe, Verdict};
 use isrlab_models::check::table;
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
 use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareProfile};
@@ -35,7 +35,6 @@ fn the_bound_on_the_age_of_an_end_offset_is_exact() {
         };
         let (recorder, states) = StateRecorder::new_with_accessor();
         MirrorLag::new(rule, constants)
-            .unwrap()
             .checker()
             .visitor(recorder)
             .spawn_bfs()
@@ -52,11 +51,15 @@ fn the_bound_on_the_age_of_an_end_offset_is_exact() {
 fn a_summary_says_only_what_was_checked() {
     for (line, said, unsaid) in [
         ("mirror-lag --profile proposed-14112", "can stay 1", "Use "),
-        ("mirror-lag --condition restart", "That is right", "Use "),
+        (
+            "mirror-lag --condition restart",
+            "the backlog rises too",
+            "Use ",
+        ),
         (
             "mirror-lag --condition any-order",
             "backlog does not",
-            "That is right",
+            "the backlog rises too",
         ),
         ("mirror-lag --max-states 10", "", "is monotone"),
         (
@@ -74,25 +77,86 @@ fn a_summary_says_only_what_was_checked() {
 }
 
 #[test]
-fn the_released_share_rules_violate_what_the_kip_does() {
+fn the_lag_of_released_kafka_is_never_negative() {
+    let rows = table()
+        .into_iter()
+        .filter(|row| row.property == "never-negative");
+    let is_released = |model: &str| model.contains("kafka-4.2") || model.contains("kip-1226");
+    let verdicts = rows
+        .filter(|row| is_released(&row.model))
+        .map(|row| row.verdict);
+    assert_eq!(BTreeSet::from_iter(verdicts), [Verdict::Holds].into());
+}
+
+#[test]
+fn kafka_4_2_violates_what_4_4_does() {
     for row in table() {
-        for release in ["kafka-4.2", "kafka-4.4"] {
-            let Some(bound) = row
-                .model
-                .strip_prefix(&format!("share-lag {release}, 2 records"))
-            else {
-                continue;
-            };
-            let kip = violated(&format!("share-lag kip-1226, 2 records{bound}"));
+        if let Some(bound) = row.model.strip_prefix("share-lag kafka-4.2") {
+            let later = violated(&format!("share-lag kip-1226{bound}"));
             assert_eq!(
                 row.verdict == Verdict::Violated,
-                kip.contains(&row.property),
-                "{}",
-                row.model
+                later.contains(&row.property),
+                "{row:?}"
             );
-            assert!(!kip.contains("never-negative"), "{bound}");
         }
     }
+}
+
+#[test]
+fn a_combined_condition_takes_both_kinds_of_fault() {
+    for (check, kinds) in [
+        ("mirror-lag --condition gaps+restart", ["gap", "restart"]),
+        (
+            "share-lag --condition write-lost+response-lost",
+            ["write-lost", "response-lost"],
+        ),
+    ] {
+        for report in results(&format!("{check} --records 1")).reports {
+            let is_taken = |kind| {
+                report
+                    .actions
+                    .iter()
+                    .any(|it| it.kind == kind && it.taken > 0)
+            };
+            assert_eq!(kinds.map(is_taken), [true; 2], "{}", report.model);
+        }
+    }
+}
+
+/// Takes the actions with these names, and returns the final lag and backlog.
+fn lag_and_backlog<M: Describe>(model: &M, kinds: &[&str]) -> [String; 2] {
+    let names = model.action_kinds();
+    let mut state = model.init_states().remove(0);
+    for kind in kinds {
+        let mut actions = Vec::new();
+        model.actions(&state, &mut actions);
+        let action = actions
+            .into_iter()
+            .find(|it| names[model.action_kind(it)] == *kind);
+        state = model.next_state(&state, action.expect(kind)).expect(kind);
+    }
+    let variables = model.variables(&state);
+    ["reported lag", "backlog"].map(|name| {
+        let variable = variables.iter().find(|it| it.name == name);
+        variable.expect(name).value.to_string()
+    })
+}
+
+#[test]
+fn a_mirror_can_copy_hundreds_of_records() {
+    let profile = MirrorProfile::Plain("corrected-14112".parse().unwrap());
+    let model = MirrorLag::new(profile, MirrorConstants::no_fault(600));
+    let poll = ["serve-poll", "poll-returns"];
+    let steps = [&["produce"; 600][..], &poll, &["acknowledge"; 290], &poll].concat();
+    assert_eq!(lag_and_backlog(&model, &steps), ["310", "310"]);
+}
+
+#[test]
+fn a_share_group_can_reject_hundreds_of_records() {
+    let model = ShareLag::new(ShareProfile::Kip1226, ShareConstants::no_fault(600));
+    let rejections = ["acquire", "reject", "write-arrives"].repeat(290);
+    let steps = [&["produce"; 600][..], &rejections, &["first-reading"]].concat();
+    assert_eq!(lag_and_backlog(&model, &steps), ["310", "310"]);
 }
 
 #[test]
@@ -102,7 +166,7 @@ fn a_leader_reads_altered_state_again_while_failovers_remain() {
         alterations: 1,
         ..ShareConstants::no_fault(1)
     };
-    let model = ShareLag::new(ShareProfile::Kip1226, constants).unwrap();
+    let model = ShareLag::new(ShareProfile::Kip1226, constants);
     let altered = model.next_state(&model.init_states()[0], ShareAction::Alter { offset: 0 });
     let mut actions = Vec::new();
     model.actions(&altered.unwrap(), &mut actions);

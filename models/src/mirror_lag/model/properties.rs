@@ -5,22 +5,22 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::properties::lag::{LagReport, ReaderProgress};
 
 use super::MirrorLag;
-use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
-use crate::mirror_lag::state::MirrorState;
+use crate::lag::{MONOTONE, RISE_IS_REAL};
+use crate::mirror_lag::state::{Entry, MirrorState};
 use crate::property::{PropertyDef, shared};
 use crate::text::or_unknown;
 
 const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: MONOTONE,
-        premise: |_, state| state.quiet_lag.is_some(),
-        holds: |_, state| !state.rose,
+        premise: |_, state| state.rises.last_lag().is_some(),
+        holds: |_, state| !state.rises.rose,
         explain: explain_rise,
     },
     PropertyDef {
         info: RISE_IS_REAL,
-        premise: |_, state| state.quiet_lag.is_some(),
-        holds: |_, state| !state.rose_alone,
+        premise: |_, state| state.rises.last_lag().is_some(),
+        holds: |_, state| !state.rises.rose_alone,
         explain: explain_rise,
     },
     PropertyDef {
@@ -39,13 +39,13 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: shared(Property::LagNeverUnderstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
-            let end = state.seen_end.into();
+            let end = state.seen_end;
             lag_of_this_topic(state).is_none_or(|lag| !state.is_understated(LagReport { lag, end }))
         },
         explain: |_, _, state| {
             let (lag, end) = (or_unknown(state.reported()), state.seen_end);
-            let backlog = state.backlog_in(0..end.into());
-            format!("The lag is {lag}, but the backlog below LEO {end} is {backlog}.")
+            let backlog = state.backlog_in(0..end);
+            format!("The lag is {lag}, but the backlog below end offset {end} is {backlog}.")
         },
     },
     PropertyDef {
@@ -61,16 +61,17 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     },
     PropertyDef {
         info: shared(Property::CommitsAcknowledged),
-        premise: |_, state| state.committable.is_some(),
+        premise: |_, state| state.task.committable().is_some(),
         holds: |_, state| {
             state
-                .committable
-                .is_none_or(|it| state.may_commit(it.into()))
+                .task
+                .committable()
+                .is_none_or(|it| state.may_commit(it))
         },
         explain: |_, _, state| {
             format!(
                 "A flush stores offset {}, but the target has not acknowledged every record up to it.",
-                or_unknown(state.committable)
+                or_unknown(state.task.committable())
             )
         },
     },
@@ -90,7 +91,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "unknown-until-known",
-            "there is no lag without a LEO and an LRO",
+            "there is no lag without an end offset and an LRO",
             "an end offset or a last replicated offset is not known",
         ),
         premise: |_, state| state.leo.is_none() || state.lro.is_none(),
@@ -105,14 +106,14 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
 const FRESH: PropertyDef<MirrorLag> = PropertyDef {
     info: PropertyInfo::guarantee(
         "fresh",
-        "the LEO behind a lag is at most 3 ticks old",
+        "the end offset behind a lag is at most 3 ticks old",
         Property::LagNeverUnderstated.premise(),
     ),
     premise: |_, state| lag_of_this_topic(state).is_some(),
     holds: |_, state| lag_of_this_topic(state).is_none() || state.leo_age <= 3,
     explain: |_, _, state| {
         let (lag, age) = (or_unknown(state.reported()), state.leo_age);
-        format!("The LEO behind the lag of {lag} is {age} ticks old.")
+        format!("The end offset behind the lag of {lag} is {age} ticks old.")
     },
 };
 
@@ -128,24 +129,17 @@ fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
     state.reported().filter(|_| state.seen_this_topic)
 }
 
-/// Whether the producers have stopped, all records (at least one) are in the target, and two
+/// Whether all records (at least one) are in the target, and two
 /// responses have arrived since. A profile that reads the flushed offset also needs the last flush.
 fn is_settled(model: &MirrorLag, state: &MirrorState) -> bool {
-    state.quiet
-        && state.is_done()
-        && state.in_target != 0
+    state.is_done()
+        && state.log.contains(&Entry::InTarget)
         && state.responses_since_done == 2
-        && (!model.profile.reads_flushes() || state.stored == state.committable)
+        && (!model.profile.reads_flushes() || state.stored == state.task.committable())
 }
 
 fn explain_rise(_: &MirrorLag, before: &MirrorState, state: &MirrorState) -> String {
-    format!(
-        "The lag rose from {} to {} without new records. The backlog was {} and is {}.",
-        before.quiet_lag.unwrap_or(0),
-        or_unknown(state.reported()),
-        before.quiet_backlog,
-        state.quiet_backlog
-    )
+    state.rises.explain(before.rises, state.backlog())
 }
 
 fn explain_lag(_: &MirrorLag, _: &MirrorState, state: &MirrorState) -> String {

@@ -2,28 +2,35 @@
 
 use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::properties::Property;
+use isrlab_sim::properties::lag::ReaderProgress;
+use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::RecordState;
 
 use super::{ShareAction, ShareLag};
-use crate::bit_set::{below, members};
-use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
+use crate::lag::{MONOTONE, RISE_IS_REAL};
 use crate::property::{PropertyDef, shared};
 use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 use crate::text::or_unknown;
 
-const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
+const PROPERTIES: [PropertyDef<ShareLag>; 10] = [
     PropertyDef {
         info: MONOTONE,
-        premise: |_, state| state.last_quiet_lag.is_some(),
-        holds: |_, state| !state.rose,
+        premise: |_, state| state.rises.last_lag().is_some(),
+        holds: |_, state| !state.rises.rose,
         explain: explain_rise,
     },
     PropertyDef {
         info: RISE_IS_REAL,
-        premise: |_, state| state.last_quiet_lag.is_some(),
-        holds: |_, state| !state.rose_alone,
+        premise: |_, state| state.rises.last_lag().is_some(),
+        holds: |_, state| !state.rises.rose_alone,
         explain: explain_rise,
+    },
+    PropertyDef {
+        info: shared(Property::LagReachesZero),
+        premise: is_drained,
+        holds: |model, state| !is_drained(model, state) || model.lag_if_reported(state) == Some(0),
+        explain: explain_lag,
     },
     PropertyDef {
         info: shared(Property::LagExact),
@@ -44,8 +51,8 @@ const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| {
             model
-                .lag_if_reported(state)
-                .is_none_or(|lag| lag >= state.backlog())
+                .report(state)
+                .is_none_or(|it| !state.is_understated(it))
         },
         explain: explain_lag,
     },
@@ -67,9 +74,9 @@ const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
     PropertyDef {
         info: shared(Property::NoRecordSkipped),
         premise: |_, state| state.leader_is_current() && state.end_offset > 0,
-        holds: |_, state| !state.leader_is_current() || lost_records(state) == 0,
+        holds: |_, state| !state.leader_is_current() || lost_record(state).is_none(),
         explain: |_, _, state| {
-            let record = members(lost_records(state)).next().unwrap_or(0);
+            let record = lost_record(state).unwrap_or(0);
             let leader = state.leader_epoch + 1;
             format!("Record {record} is not finished, but broker {leader} has skipped it.")
         },
@@ -111,10 +118,16 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
     model.lag_if_reported(state).is_some() && reading_is_current && state.writes[0].is_none()
 }
 
-/// Returns the offsets that are neither finished nor tracked, as a bit set.
-fn lost_records(state: &ShareLagState) -> u8 {
-    let in_flight = below(state.end_offset) & !below(state.start_offset);
-    below(state.start_offset) & !state.done | in_flight & !state.tracked()
+/// Whether the group has finished all records (at least one), and the inputs of the lag are up to date.
+fn is_drained(model: &ShareLag, state: &ShareLagState) -> bool {
+    state.log_end > 0 && is_current(model, state) && state.backlog() == 0
+}
+
+/// Returns the first offset that the leader has passed although it is unfinished, or that it does not track.
+fn lost_record(state: &ShareLagState) -> Option<Offset> {
+    let passed = (0..state.start_offset).find(|&at| !state.done[at as usize]);
+    let mut in_flight = state.start_offset..state.end_offset;
+    passed.or_else(|| in_flight.find(|&at| state.records[at as usize].state.is_none()))
 }
 
 fn is_acquired(record: &RecordSlot) -> bool {
@@ -126,16 +139,7 @@ fn lacks_lock(record: &RecordSlot) -> bool {
 }
 
 fn explain_rise(_: &ShareLag, before: &ShareLagState, state: &ShareLagState) -> String {
-    let [from, to] = [before, state].map(|it| it.last_quiet_lag.unwrap_or(0));
-    let change = if state.rose_alone {
-        "did not rise"
-    } else {
-        "rose too"
-    };
-    format!(
-        "The lag rose from {from} to {to} without new records. The backlog {change}, and is {}.",
-        state.backlog()
-    )
+    state.rises.explain(before.rises, state.backlog())
 }
 
 fn explain_lag(model: &ShareLag, _: &ShareLagState, state: &ShareLagState) -> String {

@@ -72,7 +72,7 @@ impl ReaderProgress for SharePartition {
 }
 
 /// A reported lag.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LagReport {
     /// In records. Some formulas can make it negative.
     pub lag: i64,

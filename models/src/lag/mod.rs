@@ -1,0 +1,64 @@
+//! The parts that the models of a mirror's lag and of a share group's lag have in common.
+
+mod rises;
+mod selection;
+mod summary;
+
+use std::sync::Arc;
+
+use isrlab_checker::Describe;
+use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
+pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
+pub(crate) use selection::{SET, condition_parameter, rule_parameter, state_spaces};
+pub(crate) use summary::{REPORTED_LAG, summarize};
+
+/// The name of the condition without faults.
+const NO_FAULT: &str = "no-fault";
+
+/// A kind of fault. A *condition* allows any number of kinds, and is written as `restart+gaps`.
+pub(crate) struct Fault<Constants> {
+    pub name: &'static str,
+    /// Its phrase in the summary, such as "after a restart".
+    pub when: &'static str,
+    /// Its definition, as a sentence.
+    pub about: &'static str,
+    /// Whether it is checked without `--condition` or `--all`.
+    pub is_default: bool,
+    /// Adds it to a bound.
+    pub allow: fn(&mut Constants),
+}
+
+/// A model of the lag of one kind of reader.
+pub(crate) trait LagModel: Describe {
+    /// A built-in formula, with the rules of the system that computes it.
+    type Profile: Copy + PartialEq + 'static;
+    /// The size of the model, and the faults that may happen.
+    type Constants: Copy + 'static;
+
+    const READER: ReaderKind;
+    /// In the order of the results.
+    const PROFILES: &[Self::Profile];
+    /// The profiles that are checked without `--profile` or `--all`.
+    const DEFAULT_PROFILES: &[Self::Profile];
+    /// The user's formulas get the inputs of this profile, and must keep its guarantees.
+    const RECOMMENDED: Self::Profile;
+    const FAULTS: &[Fault<Self::Constants>];
+    /// The inputs of the formulas and other terms, each with its definition.
+    const TERMS: &[(&str, &str)];
+
+    /// Returns the name that `--profile` takes.
+    fn name_of(profile: Self::Profile) -> &'static str;
+
+    /// Defines a profile in a sentence or two.
+    fn about(profile: Self::Profile) -> String;
+
+    /// Returns a bound without faults.
+    fn no_fault(records: u32) -> Self::Constants;
+
+    /// Returns the model of a profile. `own` replaces the profile's formula.
+    fn build(
+        profile: Self::Profile,
+        own: Option<Arc<OwnFormula>>,
+        constants: Self::Constants,
+    ) -> Self;
+}

@@ -1,0 +1,67 @@
+//! The history that decides whether a lag is monotone.
+
+use isrlab_checker::PropertyInfo;
+use isrlab_sim::properties::Property;
+use isrlab_sim::properties::lag::LagReport;
+
+use crate::property::shared;
+use crate::text::or_unknown;
+
+pub(crate) const MONOTONE: PropertyInfo = shared(Property::LagMonotone);
+
+pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
+    "rise-is-real",
+    "without new records, the lag rises only if the backlog rose",
+    MONOTONE.premise,
+);
+
+/// The part of a model's state that compares each report with the previous one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Rises {
+    /// The last report since the end offset changed.
+    last: Option<LagReport>,
+    /// The backlog has risen since the inputs of `last` were read.
+    backlog_rose: bool,
+    /// The last step reported a higher lag.
+    pub rose: bool,
+    /// It did so although the backlog had not risen.
+    pub rose_alone: bool,
+}
+
+impl Rises {
+    /// Returns the lag that the next report is compared with.
+    pub(crate) fn last_lag(self) -> Option<i64> {
+        self.last.map(|report| report.lag)
+    }
+
+    pub(crate) fn begin_step(&mut self) {
+        self.rose = false;
+        self.rose_alone = false;
+    }
+
+    /// Records that the backlog rose without new records.
+    pub(crate) fn backlog_rose(&mut self) {
+        self.backlog_rose = self.last.is_some();
+    }
+
+    /// Compares a report with the previous one.
+    pub(crate) fn report(&mut self, report: LagReport) {
+        self.rose = self.last.and_then(|last| report.rise_since(last)) > Some(0);
+        self.rose_alone = self.rose && !self.backlog_rose;
+        self.backlog_rose = false;
+        self.last = Some(report);
+    }
+
+    /// Concludes a counterexample whose last step reported a higher lag.
+    pub(crate) fn explain(self, before: Self, backlog: i64) -> String {
+        let [from, to] = [before, self].map(|it| or_unknown(it.last_lag()));
+        let change = if self.rose_alone {
+            "did not rise"
+        } else {
+            "rose too"
+        };
+        format!(
+            "The lag rose from {from} to {to} without new records. The backlog {change}, and is {backlog}."
+        )
+    }
+}

@@ -1,0 +1,219 @@
+//! The answer of a lag check: which formula to use, when it is monotone, and when it is wrong.
+
+use isrlab_checker::{PropertyKind, Verdict};
+use isrlab_sim::properties::{Property, lag};
+use isrlab_sim::protocol::formula::Formula;
+use itertools::Itertools;
+
+use super::LagModel;
+use super::rises::{MONOTONE, RISE_IS_REAL};
+use crate::check::summary::{NO_FAULTS, set_summary};
+use crate::check::{Cell, Results};
+use crate::text::listed;
+
+/// The variable of a counterexample that has the lag.
+pub(crate) const REPORTED_LAG: &str = "reported lag";
+
+/// The results of one profile under one condition.
+#[derive(Clone, Copy)]
+struct Search<'a> {
+    profile: &'a str,
+    when: &'a str,
+    cells: &'a [Cell],
+}
+
+impl<'a> Search<'a> {
+    fn with(self, property: &str, verdict: Verdict) -> Option<&'a Cell> {
+        self.cells
+            .iter()
+            .find(|it| it.property == property && it.verdict == verdict)
+    }
+
+    fn has(self, property: &str, verdict: Verdict) -> bool {
+        self.with(property, verdict).is_some()
+    }
+
+    fn violates(self, property: Property) -> bool {
+        self.has(property.name(), Verdict::Violated)
+    }
+
+    fn guarantees(self) -> impl Iterator<Item = &'a Cell> {
+        self.cells
+            .iter()
+            .filter(|it| it.kind == PropertyKind::Guarantee)
+    }
+
+    fn is_too_low(self) -> bool {
+        self.violates(Property::LagNeverUnderstated)
+    }
+}
+
+fn searches<'a>(results: &'a Results, profile: &str) -> Vec<Search<'a>> {
+    let chunks = results.matrix.chunk_by(|a, b| a.report == b.report);
+    let search = |cells: &'a [Cell]| Search {
+        profile: &cells[0].profile,
+        when: &cells[0].when,
+        cells,
+    };
+    chunks
+        .map(search)
+        .filter(|it| it.profile == profile)
+        .collect()
+}
+
+/// Lists the conditions of the searches that match. `None` if there are none.
+fn when<'a>(searches: &[Search<'a>], matches: impl Fn(Search<'a>) -> bool) -> Option<String> {
+    let phrases = searches
+        .iter()
+        .filter(|it| matches(**it))
+        .map(|it| it.when)
+        .collect_vec();
+    (!phrases.is_empty()).then(|| listed(&phrases, "and"))
+}
+
+/// Says when a lag is monotone, when it rises with the backlog, and when it rises alone.
+fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
+    let rises = |is_real| {
+        when(searches, |it| {
+            it.violates(Property::LagMonotone) && it.has(RISE_IS_REAL.name, is_real)
+        })
+    };
+    let clauses = [
+        when(searches, |it| it.has(MONOTONE.name, Verdict::Holds))
+            .map(|when| format!("is monotone {when}")),
+        rises(Verdict::Holds)
+            .map(|when| format!("can rise {when}, but then the backlog rises too")),
+        rises(Verdict::Violated)
+            .map(|when| format!("can rise {when}, although the backlog does not")),
+        rises(Verdict::Inconclusive).map(|when| format!("can rise {when}")),
+    ];
+    sentences(profile, clauses)
+}
+
+/// Says under which faults a lag can be wrong.
+fn errors(profile: &str, searches: &[Search<'_>]) -> Option<String> {
+    let clauses = [
+        when(searches, Search::is_too_low).map(|when| format!("can be too low {when}")),
+        when(searches, |it| it.violates(Property::LagReachesZero))
+            .map(|when| format!("may never reach 0 {when}")),
+    ];
+    sentences(profile, clauses)
+}
+
+/// Makes a sentence of each clause. `None` if there are none.
+fn sentences(subject: &str, clauses: impl IntoIterator<Item = Option<String>>) -> Option<String> {
+    let text = clauses.into_iter().flatten().join(". It ");
+    (!text.is_empty()).then(|| format!("{subject} {text}."))
+}
+
+/// Says how a lag is wrong in a search without faults.
+fn flaws(results: &Results, search: Search<'_>) -> Option<String> {
+    let stuck = search.with(Property::LagReachesZero.name(), Verdict::Violated);
+    let stuck = stuck.and_then(|cell| {
+        let state = &results.trace(cell)?.steps.last()?.state;
+        let lag = state.iter().find(|it| it.name == REPORTED_LAG)?;
+        Some(format!("can stay {} when the backlog is 0", lag.value))
+    });
+    let is_too_high = search.violates(Property::LagNeverOverstated)
+        || search.violates(Property::LagExact)
+            && search.has(Property::LagNeverUnderstated.name(), Verdict::Holds);
+    let wrong = [
+        is_too_high.then_some("too high"),
+        search.is_too_low().then_some("too low"),
+        search
+            .violates(Property::LagNeverNegative)
+            .then_some("negative"),
+    ];
+    let wrong = wrong.into_iter().flatten().collect_vec();
+    let wrong = (!wrong.is_empty()).then(|| format!("can be {}", listed(&wrong, "or")));
+    sentences(
+        &format!("Even {NO_FAULTS}, {}", search.profile),
+        [wrong, stuck],
+    )
+}
+
+/// Says whether the user's formula keeps the guarantees of the recommended one. `None` if that is open.
+fn comparison(own: &[Search<'_>], recommended: &[Search<'_>]) -> Option<String> {
+    let (name, other) = (own.first()?.profile, recommended.first()?.profile);
+    let pairs = own
+        .iter()
+        .zip(recommended)
+        .flat_map(|(a, b)| a.guarantees().zip(b.guarantees()));
+    let verdicts = pairs.map(|(a, b)| (a.verdict, b.verdict)).collect_vec();
+    if verdicts.contains(&(Verdict::Violated, Verdict::Holds)) {
+        return Some(format!("{name} breaks a guarantee that {other} keeps."));
+    }
+    let keeps = |it: &_| {
+        matches!(
+            it,
+            (Verdict::Holds, _) | (_, Verdict::Violated | Verdict::NotTested)
+        )
+    };
+    verdicts
+        .iter()
+        .all(keeps)
+        .then(|| format!("{name} keeps every guarantee that {other} keeps."))
+}
+
+fn answer<M: LagModel>(results: &Results) -> Vec<String> {
+    let recommended = M::name_of(M::RECOMMENDED);
+    let of_recommended = searches(results, recommended);
+    let profiles = results
+        .matrix
+        .iter()
+        .map(|it| &*it.profile)
+        .unique()
+        .collect_vec();
+    let is_own = |name: &str| M::PROFILES.iter().all(|&it| M::name_of(it) != name);
+    let without_faults = |profile| {
+        searches(results, profile)
+            .into_iter()
+            .find(|it| it.when == NO_FAULTS)
+    };
+
+    let own = profiles.iter().filter(|it| is_own(it));
+    let mut lines = own
+        .filter_map(|it| comparison(&searches(results, it), &of_recommended))
+        .collect_vec();
+    if without_faults(recommended)
+        .is_some_and(|it| it.guarantees().all(|it| it.verdict == Verdict::Holds))
+    {
+        lines.push(format!(
+            "Use {recommended}: {}. It keeps every guarantee {NO_FAULTS}.",
+            Formula::recommended(M::READER).text()
+        ));
+    }
+    lines.extend(
+        profiles
+            .iter()
+            .filter_map(|it| flaws(results, without_faults(it)?)),
+    );
+    for profile in profiles {
+        // The table has the results of the profiles that the user has not asked for.
+        if profile == recommended || is_own(profile) || !results.expects_documented {
+            lines.extend(monotonicity(profile, &searches(results, profile)));
+        }
+    }
+    lines.extend(errors(recommended, &of_recommended));
+    lines
+}
+
+/// Sets the summary, and defines the terms and conditions that the results use.
+pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
+    let answer = answer::<M>(results);
+    set_summary(results, answer);
+
+    let terms = [("backlog", lag::BACKLOG), ("monotone", lag::MONOTONE)];
+    results.define("Terms", terms.iter().chain(M::TERMS).copied());
+    results.define(
+        "Formulas, as --profile names them",
+        results.profiles.clone(),
+    );
+    let conditions = results.matrix.iter().filter_map(|it| it.condition.as_ref());
+    let names = conditions.flat_map(|it| it.split('+')).collect_vec();
+    let faults = M::FAULTS.iter().filter(|it| names.contains(&it.name));
+    results.define(
+        "Conditions, which you can combine with --condition A+B",
+        faults.map(|it| (it.name, it.about)).collect_vec(),
+    );
+}
