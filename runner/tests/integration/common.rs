@@ -117,7 +117,15 @@ pub(crate) fn cases(
     base: Scenario,
     profiles: impl Strategy<Value = Profile>,
 ) -> impl Strategy<Value = Case> {
-    (profiles, any::<u64>()).prop_map(move |(profile, seed)| Case::draw(&base, &profile, seed))
+    let without_share_faults = Case(base.clone()).edit(|file| {
+        if let Some(fuzz) = &mut file.fuzz {
+            fuzz.kinds.retain(|kind| !kind.needs_share_group());
+        }
+    });
+    (profiles, any::<u64>()).prop_map(move |(profile, seed)| match profile.share {
+        Some(_) => Case::draw(&base, &profile, seed),
+        None => Case::draw(&without_share_faults.0, &profile, seed),
+    })
 }
 
 /// Any profile and any fault. Some clusters are busy, and in some a broker never restarts.

@@ -205,6 +205,7 @@ proptest! {
         seed: u64,
         state: Index,
     ) {
+        prop_assume!(profile.share.is_some() || !kinds.iter().any(|kind| kind.needs_share_group()));
         let base = with_keys(&unsafe_base(&kinds), &[
             ("duration", &format!("{window_s}s")),
             ("fuzz.faults.max", &faults_max.to_string()),

@@ -64,6 +64,7 @@ fn every_kind_of_fault_has_an_effect_in_some_run() {
         };
         let has_effect = (0..1_000)
             .zip(profiles.iter().cycle())
+            .filter(|(_, profile)| base.cluster_spec(profile).is_ok())
             .any(|(seed, profile)| {
                 let case = Case::draw(&base, profile, seed);
                 let applied = case.run(&mut NoObserver, None).exercised.faults;

@@ -298,14 +298,11 @@ impl Outcome {
         self
     }
 
-    /// Names the invariant that this state violates, if any. `start_before` is the same leader's
-    /// start offset before the operation.
-    fn violation(&self, start_before: Option<Offset>) -> Option<&'static str> {
+    /// Names the invariant that this state violates, if any.
+    fn violation(&self) -> Option<&'static str> {
         let mut deleted = self.records.iter().filter(|record| record.0 < self.spso);
         if self.partition_state == "FAILED" {
             None
-        } else if start_before.is_some_and(|before| self.spso < before) {
-            Some("the start offset moves back")
         } else if self.acquired.iter().any(|range| range.0 < self.spso) {
             Some("a deleted record is acquired")
         } else if deleted.any(|record| state_of(record.1) == RecordState::Available) {
@@ -349,11 +346,9 @@ fn compare(sequence: &Sequence) -> (usize, Option<&'static str>) {
                 "{context}"
             );
         }
-        let has_same_leader = !matches!(op.op.as_str(), "initialize" | "fail_over");
-        let start_before = has_same_leader.then(|| group.leader.start_offset());
         let outcome = group.step(op);
-        assert_eq!(outcome.violation(start_before), None, "{context}");
-        violation = violation.or(op.expect.violation(start_before));
+        assert_eq!(outcome.violation(), None, "{context}");
+        violation = violation.or(op.expect.violation());
         if violation.is_none() {
             assert_equal(outcome, op.expect.clone(), &context);
             equal += 1;
@@ -380,14 +375,13 @@ fn run_folder(folder: &Path) -> ((usize, usize, usize), Vec<(&'static str, usize
 #[test]
 fn share_vectors_of_the_project() {
     let (counts, violations) = run_folder(&vectors::project_folder("share"));
-    assert_eq!(counts, (3, 478, 21_901));
+    assert_eq!(counts, (3, 478, 22_090));
     assert_eq!(
         violations,
         [
             ("a deleted record is acquired", 26),
             ("a deleted record is available", 1),
-            ("the next fetch offset is deleted", 12),
-            ("the start offset moves back", 6)
+            ("the next fetch offset is deleted", 12)
         ]
     );
 }

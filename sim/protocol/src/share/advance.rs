@@ -52,16 +52,8 @@ impl SharePartition {
     pub(super) fn advance_start(&mut self) {
         if self.settings.defects.start_offset_moves_back {
             self.search_start_from_oldest();
-        } else if self.start_offset == self.end_offset
-            && self
-                .batches
-                .values()
-                .next_back()
-                .is_some_and(|batch| batch.shared().is_none())
-        {
-            // Kafka looks for the start offset in this split batch, fails, and keeps the deleted
-            // records (`SharePartition.canMoveStartOffset`).
-            return;
+        } else if self.start_offset == self.end_offset {
+            return self.drop_deleted_records();
         } else if !self.waits_for_deleted_records() {
             self.start_offset = self.end_of_settled(self.start_offset);
         }
@@ -75,6 +67,21 @@ impl SharePartition {
                 || keep_all && !is_settled(batch)
                 || batch.runs().any(|(_, record)| is_held(record))
         });
+    }
+
+    /// Drops the deleted records once all are settled, if no other record is in flight. The start
+    /// offset moves back to their end, until the next fetch notices the log start again
+    /// (`SharePartition.maybeUpdateCachedStateAndOffsets`). Kafka fails to do this if the last batch
+    /// is split.
+    fn drop_deleted_records(&mut self) {
+        if let Some(last) = self.batches.values().next_back()
+            && last.shared().is_some()
+            && self.batches.values().all(is_settled)
+        {
+            self.start_offset = last.range.last + 1;
+            self.end_offset = self.start_offset;
+            self.batches.clear();
+        }
     }
 
     /// Whether the start offset must stay because a member still holds deleted records

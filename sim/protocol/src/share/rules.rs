@@ -14,8 +14,7 @@ use crate::value::{As, Millis};
 pub struct ShareDefects {
     /// KAFKA-19859, fixed in 4.2: after the log start offset has passed acquired records, their
     /// release moves the start offset back, because the search begins at the oldest in-flight
-    /// record. Kafka 4.4 still does that if the log start offset has passed all records in flight,
-    /// which is not simulated.
+    /// record. Later versions move it back only if all records in flight were deleted.
     pub start_offset_moves_back: bool,
     /// KAFKA-18494, fixed in 4.1: a new leader skips the offsets that were acquired when the old one
     /// failed, because they were not persisted. They are never delivered again.

@@ -2,7 +2,7 @@
 
 use super::Judge;
 use super::excuses::Excuses;
-use super::reports::Reports;
+use super::reports::{Reports, Round};
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
 use crate::event::{LagParts, LagSample};
@@ -178,11 +178,10 @@ impl ShareRecord {
         let (start, finished_end) = self.before_write;
         let new_start = leader.start_offset();
         if new_start != start {
-            let excuse = self
-                .settings
-                .defects
-                .start_offset_moves_back
-                .then_some(BY_VERSION);
+            // Every release moves it back if all records in flight were deleted.
+            let is_all_deleted = leader.end_offset() < start;
+            let has_defect = self.settings.defects.start_offset_moves_back || is_all_deleted;
+            let excuse = has_defect.then_some(BY_VERSION);
             judge.check(StartOffsetNeverBack, new_start > start, excuse);
             judge.check(
                 NoRecordSkipped,
@@ -219,13 +218,15 @@ impl ShareRecord {
     fn check_lags(&mut self, summary: StateSummary, state: ShareView<'_>, judge: &mut Judge<'_>) {
         let (end, defect) = (state.high_watermark, self.offset_defect());
         let inputs = LagInputs::of_share(&summary, end);
-        // The share coordinator stores a write before the leader gets the response.
+        // The share coordinator stores a write before the leader gets the response. So it may
+        // count records that are still in the backlog, which comes from the leader.
         let pending = state.leader.runs().filter(|(_, it)| it.pending.is_some());
         let pending: Offset = pending.map(|(run, _)| run.len()).sum();
         let backlog = backlog_below(state, end);
         let setbacks = self.setbacks + self.excuses.rewinds();
         let is_current = self.writes_in_flight == 0 && summary == state.persisted;
         let is_drained = is_current && backlog == 0 && end > state.first_offset;
+        let mut round = Round::new(judge, backlog);
         for reports in &mut self.reports {
             reports.inputs = inputs;
             reports.lag = match &reports.formula {
@@ -242,7 +243,12 @@ impl ShareRecord {
                 continue;
             }
             let mut check = |property, holds| {
-                reports.check(property, holds, defect.or(self.excuses.of(property)), judge);
+                reports.check(
+                    property,
+                    holds,
+                    defect.or(self.excuses.of(property)),
+                    &mut round,
+                );
             };
             check(LagNeverNegative, lag >= 0);
             check(LagNeverUnderstated, lag >= backlog - pending);
