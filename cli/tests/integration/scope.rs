@@ -110,7 +110,7 @@ fn a_guarantee_of_the_lag_holds_only_if_its_statement_was_always_true() {
         (
             &beyond,
             ["monotone", "no-record-lost"],
-            ("never-negative", "is behind"),
+            ("never-negative", "beyond the end offset"),
         ),
     ] {
         let lab = Lab::new();

@@ -646,7 +646,6 @@ fn share_group(
     }
     let name = format!("share-group.{}", group.name);
     let keys = [
-        "rules",
         "defect",
         "forget.every",
         "fail.overs",

@@ -92,7 +92,7 @@ impl LagModel for ShareLag {
         Fault {
             name: "offset-reset",
             when: "after an offset reset",
-            about: "An operator moves the group's start offset, forward or back.",
+            about: "An operator moves the group's start offset to any offset in the log.",
             is_default: true,
             allow: |it| it.alterations = 1,
         },

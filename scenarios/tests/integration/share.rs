@@ -98,6 +98,17 @@ fn a_record_is_released_until_it_succeeds_or_reaches_the_delivery_limit() {
     assert!(error.contains("`release.every` in the same"), "{error}");
 }
 
+#[test]
+fn records_that_are_processed_twice_after_a_reset_hide_no_archived_record() {
+    for (times, archived) in [(1, 0), (5, 3)] {
+        let group = format!(
+            "release.every = 10\nrelease.times = {times}\nalter.at = ['20s']\nalter.to = [0]"
+        );
+        let samples = Samples::of("kafka-4.4", &batch(30), &group);
+        assert_eq!(samples.dropped, archived);
+    }
+}
+
 /// The expected deliveries and lags are those of a real Kafka 4.3.1.
 #[test]
 fn deliveries_shrink_near_the_limit() {

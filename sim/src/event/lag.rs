@@ -156,6 +156,7 @@ pub enum LagParts<'a> {
         /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
         described: Option<ShareOffset>,
         /// The start offset at the group's first fetch. Earlier records are not meant for it.
+        /// An offset reset lowers it by the number of acknowledgements that it undoes.
         first_offset: Offset,
     },
 }

@@ -74,7 +74,7 @@ pub(crate) struct ShareView<'a> {
     pub high_watermark: Offset,
     /// The committed records that were truncated from that log.
     pub truncated: Offset,
-    /// The start offset at the first fetch.
+    /// The start offset at the first fetch, less the acknowledgements that offset resets undid.
     pub first_offset: Offset,
     /// It has no start offset, and the next fetch will choose the end of the log.
     pub starts_at_end: bool,

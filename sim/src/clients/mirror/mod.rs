@@ -368,7 +368,7 @@ impl MirrorTask {
 
     fn flush(&mut self, clients: &mut MirrorClients<'_>) {
         // No lag is sampled after the load. Only a restart can then read the flushed offsets.
-        let is_used = clients.cx.now <= self.end_of_load || self.faults > 0;
+        let is_used = clients.cx.now <= self.end_of_load || self.phase == Phase::Stopping;
         if self.flush_waits && is_used && self.partitions.iter().any(|it| it.needs_flush()) {
             self.flush_watch.on_flush(&self.partitions, clients.cx.now);
         }

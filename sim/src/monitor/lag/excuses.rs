@@ -30,8 +30,8 @@ pub(super) struct Excuses {
     read: usize,
     /// The epochs of the summaries behind the last two known lags, the older one first.
     reported: [usize; 2],
-    /// Whether the latest lag used an end offset below an offset that the group may have reached.
-    is_end_behind: bool,
+    /// The end offset that the latest lag used.
+    end: Offset,
     /// Whether it used the start offset of a deleted record.
     is_start_deleted: bool,
 }
@@ -44,7 +44,7 @@ impl Excuses {
             epochs: vec![StateEpoch::default()],
             read: 0,
             reported: [0; 2],
-            is_end_behind: false,
+            end: 0,
             is_start_deleted: false,
         }
     }
@@ -73,9 +73,7 @@ impl Excuses {
                 if lag.is_some() {
                     self.reported = [self.reported[1], self.read];
                 }
-                // A new leader can have a lower high watermark, and scenarios can set offsets above it.
-                let set = self.log_start_max.max(self.epochs[self.read].first_offset);
-                self.is_end_behind = end < self.end_max.max(set);
+                self.end = end;
                 self.is_start_deleted = summary.start_offset < self.log_start_max;
             }
             _ => {}
@@ -92,8 +90,14 @@ impl Excuses {
 
     /// Returns why the latest lag need not have a property; `None` if it must.
     pub(super) fn of(&self, property: Property) -> Option<&'static str> {
-        let behind =
-            (self.is_end_behind).then_some("not promised while the high watermark is behind");
+        let behind = if self.end < self.end_max.max(self.log_start_max) {
+            // A new leader can have a lower high watermark.
+            Some("not promised while the high watermark is behind")
+        } else if self.end < self.epochs[self.read].first_offset {
+            Some("not promised after a reset beyond the end offset")
+        } else {
+            None
+        };
         let deleted = self
             .is_start_deleted
             .then_some("not promised after a deletion");
@@ -110,10 +114,10 @@ impl Excuses {
 
 /// Returns the excuse for comparing a value from the first of `epochs` with one from the last.
 fn excuse_within(epochs: &[StateEpoch]) -> Option<&'static str> {
-    if epochs.iter().any(|it| it.has_failed_write) {
-        Some("not promised after a failed write")
-    } else if epochs[1..].iter().any(|it| it.is_rewind) {
+    if epochs[1..].iter().any(|it| it.is_rewind) {
         Some("not promised across an offset reset")
+    } else if epochs.iter().any(|it| it.has_failed_write) {
+        Some("not promised after a failed write")
     } else {
         None
     }

@@ -494,7 +494,7 @@ metrics! {
         "Share groups that are behind at the end.";
     ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(ReaderSummary::dropped).sum()),
-        "Records that share groups passed and never processed.";
+        "Records that share groups passed and never processed, or did not process again after an offset reset.";
     LagRecordsUnread, "lag_records_unread", Some("without a mirror"), Count, Mean, EndOfLoad, Readers, Unobserved, LAG,
         |s| signed(s.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`.";

@@ -98,7 +98,7 @@ pub(super) struct Partition {
     pub has_started: bool,
     /// Whether a new leader has found no start offset, and has had no fetch yet.
     awaits_reset: bool,
-    /// The start offset at the first fetch.
+    /// See [`ShareView::first_offset`].
     first_offset: Offset,
     /// The last fetch offset, whose position in the log the leader has cached.
     pub cached_offset: Option<Offset>,
@@ -398,6 +398,10 @@ impl Partition {
                 self.persisted.alter(offset);
                 self.emit(SharePartitionEvent::Altered(offset), cx);
                 self.read_state(cx);
+                // Only acknowledgements of records below the new start offset still count.
+                let passed = self.leader.start_offset() + self.truncated;
+                let acknowledged = self.counts.acknowledged as Offset;
+                self.first_offset = self.first_offset.min(passed - acknowledged);
             }
         }
     }
