@@ -358,7 +358,9 @@ impl Backlog {
             || (c.min - a.max > GAIN_MIN
                 && self.is_overdue(c.last - a.first)
                 && slope > GROWTH_SHARE_MIN * self.throughput_per_s());
-        (has_direction && is_even && is_clear).then_some(slope)
+        // Every backlog rises between two polls.
+        let spans_a_poll = c.last - a.first > self.cycle;
+        (has_direction && is_even && is_clear && spans_a_poll).then_some(slope)
     }
 
     /// Predicts its future from the trend, and from how long records wait.
