@@ -10,7 +10,7 @@ use isrlab_checker::Describe;
 use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
 pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
 pub(crate) use selection::{SET, condition_parameter, rule_parameter, state_spaces};
-pub(crate) use summary::{REPORTED_LAG, summarize};
+pub(crate) use summary::summarize;
 
 /// The name of the condition without faults.
 const NO_FAULT: &str = "no-fault";

@@ -11,9 +11,6 @@ use crate::check::summary::{NO_FAULTS, set_summary};
 use crate::check::{Cell, Results};
 use crate::text::listed;
 
-/// The variable of a counterexample that has the lag.
-pub(crate) const REPORTED_LAG: &str = "reported lag";
-
 /// The results of one profile under one condition.
 #[derive(Clone, Copy)]
 struct Search<'a> {
@@ -23,14 +20,10 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn with(self, property: &str, verdict: Verdict) -> Option<&'a Cell> {
+    fn has(self, property: &str, verdict: Verdict) -> bool {
         self.cells
             .iter()
-            .find(|it| it.property == property && it.verdict == verdict)
-    }
-
-    fn has(self, property: &str, verdict: Verdict) -> bool {
-        self.with(property, verdict).is_some()
+            .any(|it| it.property == property && it.verdict == verdict)
     }
 
     fn violates(self, property: Property) -> bool {
@@ -107,13 +100,10 @@ fn sentences(subject: &str, clauses: impl IntoIterator<Item = Option<String>>) -
 }
 
 /// Says how a lag is wrong in a search without faults.
-fn flaws(results: &Results, search: Search<'_>) -> Option<String> {
-    let stuck = search.with(Property::LagReachesZero.name(), Verdict::Violated);
-    let stuck = stuck.and_then(|cell| {
-        let state = &results.trace(cell)?.steps.last()?.state;
-        let lag = state.iter().find(|it| it.name == REPORTED_LAG)?;
-        Some(format!("can stay {} when the backlog is 0", lag.value))
-    });
+fn flaws(search: Search<'_>) -> Option<String> {
+    let stuck = search
+        .violates(Property::LagReachesZero)
+        .then(|| "may never reach 0".to_owned());
     let is_too_high = search.violates(Property::LagNeverOverstated)
         || search.violates(Property::LagExact)
             && search.has(Property::LagNeverUnderstated.name(), Verdict::Holds);
@@ -183,11 +173,7 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
             Formula::recommended(M::READER).text()
         ));
     }
-    lines.extend(
-        profiles
-            .iter()
-            .filter_map(|it| flaws(results, without_faults(it)?)),
-    );
+    lines.extend(profiles.iter().filter_map(|it| flaws(without_faults(it)?)));
     for profile in profiles {
         // The table has the results of the profiles that the user has not asked for.
         if profile == recommended || is_own(profile) || !results.expects_documented {
@@ -202,6 +188,15 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
 pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     let answer = answer::<M>(results);
     set_summary(results, answer);
+    let names = M::PROFILES.iter().map(|&it| M::name_of(it));
+    let others = names
+        .filter(|it| searches(results, it).is_empty())
+        .collect_vec();
+    if results.survey && !others.is_empty() {
+        results
+            .searched
+            .insert(0, format!("--all adds {}.", listed(&others, "and")));
+    }
 
     let terms = [("backlog", lag::BACKLOG), ("monotone", lag::MONOTONE)];
     results.define("Terms", terms.iter().chain(M::TERMS).copied());

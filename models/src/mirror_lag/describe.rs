@@ -7,7 +7,6 @@ use stateright::Model;
 
 use super::model::{MirrorAction, MirrorLag, properties};
 use super::state::{Entry, MirrorState, Response};
-use crate::lag::REPORTED_LAG;
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{list_counts, or_unknown};
 
@@ -157,7 +156,7 @@ impl Describe for MirrorLag {
             Variable::new("metric: end offset", or_unknown(state.leo)),
             Variable::new("metric: ticks since it was read", state.leo_age),
             Variable::new("metric: LRO", or_unknown(state.lro)),
-            Variable::new(REPORTED_LAG, or_unknown(state.reported()).to_string()),
+            Variable::new("reported lag", or_unknown(state.reported()).to_string()),
             Variable::new("backlog", state.backlog()),
         ]);
         variables

@@ -73,7 +73,7 @@ impl LagModel for MirrorLag {
         Fault {
             name: "restart",
             when: "after a restart",
-            about: "The mirror crashes, and copies everything after its last saved LRO again.",
+            about: "The mirror crashes, and copies everything after its flushed offset again.",
             is_default: true,
             allow: |it| it.restarts = 1,
         },
@@ -109,11 +109,15 @@ impl LagModel for MirrorLag {
     const TERMS: &[(&str, &str)] = &[
         (
             "end_offset",
-            "The next offset that the source partition will write.",
+            "The offset after the source partition's last record.",
         ),
         (
             "lro",
             "Last replicated offset: the source offset that the target acknowledged last.",
+        ),
+        (
+            "flushed offset",
+            "The progress that the mirror saves from time to time, through Kafka Connect.",
         ),
     ];
 

@@ -8,7 +8,6 @@ use stateright::Model;
 use super::constants::{ShareConstants, ShareProfile};
 use super::model::{ShareAction, ShareLag, properties};
 use super::state::{InFlightWrite, ShareLagState};
-use crate::lag::REPORTED_LAG;
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{broker, or_unknown};
 
@@ -164,19 +163,19 @@ impl Describe for ShareLag {
                 } else {
                     ""
                 };
+                if slot.is_settled() {
+                    return Some(format!("{offset}: {}", record_state.name()));
+                }
                 let held = slot.pending || record_state == RecordState::Acquired;
                 let expired = if held && !slot.locked {
                     ", lock expired"
                 } else {
                     ""
                 };
-                let deliveries = match slot.deliveries {
-                    0 => String::new(),
-                    count => format!(" × {count}"),
-                };
                 Some(format!(
-                    "{offset}: {}{deliveries}{pending}{expired}",
-                    record_state.name()
+                    "{offset}: {} × {}{pending}{expired}",
+                    record_state.name(),
+                    slot.deliveries
                 ))
             });
         let persisted = state
@@ -197,7 +196,7 @@ impl Describe for ShareLag {
             Variable::new("persisted: start offset", state.persisted.start_offset),
             Variable::new("persisted: count", or_unknown(state.persisted.count)),
             Variable::new("persisted: records", Value::set(persisted)),
-            Variable::new(REPORTED_LAG, or_unknown(self.lag_if_reported(state))),
+            Variable::new("reported lag", or_unknown(self.lag_if_reported(state))),
             Variable::new("backlog", state.backlog()),
             Variable::new("previous lag", or_unknown(state.rises.last_lag())),
         ]

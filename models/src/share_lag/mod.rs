@@ -85,14 +85,14 @@ impl LagModel for ShareLag {
         Fault {
             name: "deletion",
             when: "after a deletion",
-            about: "The oldest records are deleted, finished or not.",
+            about: "The oldest records are deleted. The model omits the bugs that Kafka 4.4.0 then has: it can stall, or move its start offset back.",
             is_default: true,
             allow: |it| it.log_moves = 1,
         },
         Fault {
             name: "offset-reset",
             when: "after an offset reset",
-            about: "An operator moves the group's start offset to any offset in the log.",
+            about: "An operator moves the start offset, possibly while a lag is computed.",
             is_default: true,
             allow: |it| it.alterations = 1,
         },
@@ -108,7 +108,7 @@ impl LagModel for ShareLag {
         ),
         (
             "start_offset",
-            "All records below it are finished. The saved one is a write behind.",
+            "All records below it are finished. The saved one is one write behind.",
         ),
         (
             "delivery_complete_count",
@@ -116,7 +116,7 @@ impl LagModel for ShareLag {
         ),
         (
             "end_offset",
-            "The next offset of the partition. Read it after the other two.",
+            "The offset after the last record. Read it after the other two.",
         ),
     ];
 

@@ -29,6 +29,13 @@ pub(crate) struct RecordSlot {
     pub locked: bool,
 }
 
+impl RecordSlot {
+    /// Whether the record is acknowledged or archived, and waits for no write.
+    pub(super) fn is_settled(self) -> bool {
+        !self.pending && self.state.is_some_and(RecordState::is_terminal)
+    }
+}
+
 /// A write of one record's state to the share coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct InFlightWrite {
@@ -107,6 +114,8 @@ pub struct ShareLagState {
     pub(crate) start_offset: Offset,
     /// The share-partition end offset (SPEO), exclusive.
     pub(crate) end_offset: Offset,
+    /// Where a new leader's search for offsets without a persisted state continues.
+    pub(crate) gap_search: Option<Offset>,
     pub(crate) records: ByOffset<RecordSlot>,
     /// The writes in flight, oldest first.
     pub(crate) writes: [Option<InFlightWrite>; ShareConstants::WRITES],
@@ -151,6 +160,27 @@ impl ShareLagState {
         self.done.push(false);
     }
 
+    /// Gives one delivery count to all records that are finished for good, which merges equivalent states.
+    /// No later write competes with their persisted state, so nothing reads their counts again.
+    pub(super) fn forget_final_deliveries(&mut self) {
+        if !self.leader_is_current() {
+            return;
+        }
+        let records = self.records.iter_mut().zip(&mut self.persisted.records);
+        for (at, (slot, persisted)) in (0..).zip(records) {
+            if slot.is_settled() {
+                slot.deliveries = ShareConstants::DELIVERIES;
+            }
+            if let Some((state, deliveries)) = persisted
+                && state.is_terminal()
+                && (slot.is_settled() || slot.state.is_none() && at < self.start_offset)
+                && self.writes.iter().flatten().all(|write| write.offset != at)
+            {
+                *deliveries = ShareConstants::DELIVERIES;
+            }
+        }
+    }
+
     pub(super) fn mark_done(&mut self, offsets: Range<Offset>) {
         self.done[offsets.start as usize..offsets.end as usize].fill(true);
     }
@@ -165,9 +195,9 @@ impl ReaderProgress for ShareLagState {
             (self.persisted.start_offset, &[][..])
         };
         let start = start.max(self.log_start);
-        let settled = (0..).zip(records).filter(move |(at, slot)| {
-            *at >= start && !slot.pending && slot.state.is_some_and(RecordState::is_terminal)
-        });
+        let settled = (0..)
+            .zip(records)
+            .filter(move |(at, slot)| *at >= start && slot.is_settled());
         std::iter::once(0..start).chain(settled.map(|(at, _)| at..at + 1))
     }
 }

@@ -26,11 +26,6 @@ fn write_id(offset: Offset, kind: WriteKind) -> u64 {
     u64::MAX - (2 * offset as u64 + kind as u64)
 }
 
-/// Returns the delivery count to store. No rule reads that of a finished record, so the search need not tell them apart.
-fn deliveries(count: u16, is_finished: bool) -> u16 {
-    if is_finished { 0 } else { count }
-}
-
 impl ShareLagState {
     /// Returns the leader's state as the protocol's type.
     pub(super) fn partition(&self, profile: ShareProfile) -> SharePartition {
@@ -61,6 +56,7 @@ impl ShareLagState {
             self.start_offset..self.end_offset,
             records,
         )
+        .with_gap_search(self.gap_search)
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.
@@ -68,12 +64,13 @@ impl ShareLagState {
         self.start_offset = partition.start_offset();
         self.end_offset = partition.end_offset();
         self.start_offset_max = self.start_offset_max.max(self.start_offset);
+        self.gap_search = partition.gap_search();
         self.records.fill(RecordSlot::default());
         for (range, record) in partition.runs() {
             for at in range.first..=range.last {
                 self.records[at as usize] = RecordSlot {
                     state: Some(record.state),
-                    deliveries: deliveries(record.delivery_count, record.is_settled()),
+                    deliveries: record.delivery_count,
                     pending: record.pending.is_some(),
                     locked: record.lock.is_some(),
                 };
@@ -199,7 +196,7 @@ fn from_protocol(write: &StateWrite, kind: WriteKind) -> InFlightWrite {
         count: write.delivery_complete_count,
         offset: batch.range.first,
         state: batch.state,
-        deliveries: deliveries(batch.delivery_count, batch.state.is_terminal()),
+        deliveries: batch.delivery_count,
         kind,
     }
 }

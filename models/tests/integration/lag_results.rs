@@ -50,7 +50,11 @@ fn the_bound_on_the_age_of_an_end_offset_is_exact() {
 #[test]
 fn a_summary_says_only_what_was_checked() {
     for (line, said, unsaid) in [
-        ("mirror-lag --profile proposed-14112", "can stay 1", "Use "),
+        (
+            "mirror-lag --profile proposed-14112",
+            "may never reach 0",
+            "Use ",
+        ),
         (
             "mirror-lag --condition restart",
             "the backlog rises too",
