@@ -311,6 +311,12 @@ impl Values {
         self.optional(name).expect("the parameter has a default")
     }
 
+    /// Returns a number that has a default, or an error unless it is from 1 to `max`.
+    pub(crate) fn positive(&self, name: &'static str, max: u32) -> Result<u32, CheckError> {
+        let number = self.number(name);
+        in_range(name, number, 1..=max).map(|()| number)
+    }
+
     /// Returns a `u8` or `u32`. A number that does not fit becomes 255, which is out of every range.
     /// [`Values::restore_argument`] puts the original into the error.
     pub(crate) fn optional<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> Option<T> {

@@ -19,8 +19,8 @@ use crate::scenario::print_selected;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated, except as allowed. Without a profile or rule, the documented
-     violations are expected. Your own lag formula may violate only what the recommended one does
+  0  no guarantee is violated, except as allowed. Without a profile or ISR rule, the documented
+     violations are expected; for your own lag formula, those of the recommended one
   1  another violation was found. With the default profiles and bounds: a result is not as documented
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required

@@ -536,3 +536,9 @@ fn a_secondary_property_is_shown_on_request() {
         [true; 3]
     );
 }
+
+#[test]
+fn a_fault_does_not_excuse_a_formula_that_is_always_wrong() {
+    let (code, out, _) = run("mirror-lag --rule end_offset-lro+1000 --condition gaps");
+    assert_eq!(code, 1, "{out}");
+}

@@ -12,6 +12,9 @@ pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
 pub(crate) use selection::{SET, condition_parameter, rule_parameter, state_spaces};
 pub(crate) use summary::summarize;
 
+use crate::error::CheckError;
+use crate::parameter::Values;
+
 /// The name of the condition without faults.
 const NO_FAULT: &str = "no-fault";
 
@@ -42,6 +45,8 @@ pub(crate) trait LagModel: Describe {
     const DEFAULT_PROFILES: &[Self::Profile];
     /// The user's formulas get the inputs of this profile, and must keep its guarantees.
     const RECOMMENDED: Self::Profile;
+    /// A sentence on how the recommended formula, and so the user's, must read its inputs.
+    const PROVISO: &str;
     const FAULTS: &[Fault<Self::Constants>];
     /// The inputs of the formulas and other terms, each with its definition.
     const TERMS: &[(&str, &str)];
@@ -52,8 +57,8 @@ pub(crate) trait LagModel: Describe {
     /// Defines a profile in a sentence or two.
     fn about(profile: Self::Profile) -> String;
 
-    /// Returns a bound without faults.
-    fn no_fault(records: u32) -> Self::Constants;
+    /// Returns the bound of the arguments, without faults. Fails if a number is out of range.
+    fn no_fault(values: &Values) -> Result<Self::Constants, CheckError>;
 
     /// Returns the model of a profile. `own` replaces the profile's formula.
     fn build(

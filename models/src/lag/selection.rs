@@ -9,7 +9,7 @@ use super::{Fault, LagModel, NO_FAULT};
 use crate::check::StateSpace;
 use crate::check::summary::NO_FAULTS;
 use crate::error::CheckError;
-use crate::parameter::{Parameter, Values, in_range};
+use crate::parameter::{Parameter, Values};
 
 /// The kinds of fault that one search allows, in the order of [`LagModel::FAULTS`].
 type Condition<M> = Vec<&'static Fault<<M as LagModel>::Constants>>;
@@ -60,6 +60,9 @@ fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckEr
             .filter(|it| it.is_default || values.is_given("all"));
         names.push(NO_FAULT);
         names.extend(faults.map(|fault| fault.name));
+    } else if values.is_given("rule") && values.expects_documented() {
+        // A fault that breaks the recommended formula would excuse any error of the user's.
+        names.insert(0, NO_FAULT);
     }
     names.into_iter().map(parse_condition::<M>).collect()
 }
@@ -82,8 +85,7 @@ fn own_formulas<M: LagModel>(values: &Values) -> Result<Vec<Arc<OwnFormula>>, Ch
 
 /// Returns a model for each selected condition and formula.
 pub(crate) fn state_spaces<M: LagModel>(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
-    let records = values.number("records");
-    in_range("records", records, 1..=u32::MAX)?;
+    let no_fault = M::no_fault(values)?;
     let profiles = values.chosen_or("profile", M::PROFILES, M::name_of, |it| {
         M::DEFAULT_PROFILES.contains(it)
     });
@@ -91,7 +93,7 @@ pub(crate) fn state_spaces<M: LagModel>(values: &Values) -> Result<Vec<StateSpac
     let name_of = |faults: &Condition<M>| faults.iter().map(|it| it.name).join("+");
     let mut spaces = Vec::new();
     for faults in conditions::<M>(values)?.into_iter().unique_by(name_of) {
-        let mut constants = M::no_fault(records);
+        let mut constants = no_fault;
         for fault in &faults {
             (fault.allow)(&mut constants);
         }
@@ -107,8 +109,9 @@ pub(crate) fn state_spaces<M: LagModel>(values: &Values) -> Result<Vec<StateSpac
         let recommended = M::name_of(M::RECOMMENDED);
         let own = formulas.iter().map(|own| StateSpace {
             about: Some(format!(
-                "{}. Your formula, with the inputs of {recommended}.",
-                own.text
+                "{}. Your formula, with the inputs of {recommended}. {}",
+                own.text,
+                M::PROVISO
             )),
             held_to: Some(recommended),
             ..StateSpace::new(

@@ -36,6 +36,12 @@ impl<'a> Search<'a> {
             .filter(|it| it.kind == PropertyKind::Guarantee)
     }
 
+    fn is_too_high(self) -> bool {
+        self.violates(Property::LagNeverOverstated)
+            || self.violates(Property::LagExact)
+                && self.has(Property::LagNeverUnderstated.name(), Verdict::Holds)
+    }
+
     fn is_too_low(self) -> bool {
         self.violates(Property::LagNeverUnderstated)
     }
@@ -87,8 +93,10 @@ fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
 fn errors(profile: &str, searches: &[Search<'_>]) -> Option<String> {
     let clauses = [
         when(searches, Search::is_too_low).map(|when| format!("can be too low {when}")),
-        when(searches, |it| it.violates(Property::LagReachesZero))
-            .map(|when| format!("may never reach 0 {when}")),
+        when(searches, |it| {
+            it.is_too_high() || it.violates(Property::LagReachesZero)
+        })
+        .map(|when| format!("can be too high, or never reach 0, {when}")),
     ];
     sentences(profile, clauses)
 }
@@ -104,11 +112,8 @@ fn flaws(search: Search<'_>) -> Option<String> {
     let stuck = search
         .violates(Property::LagReachesZero)
         .then(|| "may never reach 0".to_owned());
-    let is_too_high = search.violates(Property::LagNeverOverstated)
-        || search.violates(Property::LagExact)
-            && search.has(Property::LagNeverUnderstated.name(), Verdict::Holds);
     let wrong = [
-        is_too_high.then_some("too high"),
+        search.is_too_high().then_some("too high"),
         search.is_too_low().then_some("too low"),
         search
             .violates(Property::LagNeverNegative)
@@ -142,7 +147,7 @@ fn comparison(own: &[Search<'_>], recommended: &[Search<'_>]) -> Option<String> 
     verdicts
         .iter()
         .all(keeps)
-        .then(|| format!("{name} keeps every guarantee that {other} keeps."))
+        .then(|| format!("{name} keeps every guarantee that {other} keeps, within the bounds. --records tries larger lags."))
 }
 
 fn answer<M: LagModel>(results: &Results) -> Vec<String> {
@@ -169,8 +174,9 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
         .is_some_and(|it| it.guarantees().all(|it| it.verdict == Verdict::Holds))
     {
         lines.push(format!(
-            "Use {recommended}: {}. It keeps every guarantee {NO_FAULTS}.",
-            Formula::recommended(M::READER).text()
+            "Use {recommended}: {}. It keeps every guarantee {NO_FAULTS}. {}",
+            Formula::recommended(M::READER).text(),
+            M::PROVISO
         ));
     }
     lines.extend(profiles.iter().filter_map(|it| flaws(without_faults(it)?)));
@@ -178,9 +184,11 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
         // The table has the results of the profiles that the user has not asked for.
         if profile == recommended || is_own(profile) || !results.expects_documented {
             lines.extend(monotonicity(profile, &searches(results, profile)));
+            let mut with_faults = searches(results, profile);
+            with_faults.retain(|it| it.when != NO_FAULTS);
+            lines.extend(errors(profile, &with_faults));
         }
     }
-    lines.extend(errors(recommended, &of_recommended));
     lines
 }
 

@@ -55,12 +55,7 @@ impl MirrorProfile {
             return format!("As end-offsets, but it forgets the LRO after {TIME_TO_LIVE} ticks.");
         }
         let formula = Formula::Mirror(self.formula());
-        let guard = if formula.is_recommended() {
-            " It is unknown if it would be negative, or if the source's offsets start again."
-        } else {
-            ""
-        };
-        format!("{}. {}{guard}", formula.text(), formula.about())
+        format!("{}. {}", formula.text(), formula.about())
     }
 
     /// Whether end offsets are sampled on a timer.

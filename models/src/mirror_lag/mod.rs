@@ -12,8 +12,9 @@ use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
 use isrlab_sim::protocol::mirror::MirrorFormula;
 
 use crate::check::{Check, Models};
+use crate::error::CheckError;
 use crate::lag::{self, Fault, LagModel};
-use crate::parameter::Parameter;
+use crate::parameter::{Parameter, Values};
 
 mod constants;
 mod describe;
@@ -69,6 +70,8 @@ impl LagModel for MirrorLag {
         MirrorProfile::Plain(MirrorFormula::Flushed),
     ];
     const RECOMMENDED: MirrorProfile = MirrorProfile::Plain(MirrorFormula::Corrected14112);
+    const PROVISO: &str =
+        "The lag is unknown if lro >= end_offset, or if the source's offsets start again.";
     const FAULTS: &[Fault<MirrorConstants>] = &[
         Fault {
             name: "restart",
@@ -109,7 +112,7 @@ impl LagModel for MirrorLag {
     const TERMS: &[(&str, &str)] = &[
         (
             "end_offset",
-            "The offset after the source partition's last record.",
+            "The offset after the source partition's last committed record.",
         ),
         (
             "lro",
@@ -129,8 +132,10 @@ impl LagModel for MirrorLag {
         profile.about()
     }
 
-    fn no_fault(records: u32) -> MirrorConstants {
-        MirrorConstants::no_fault(records)
+    fn no_fault(values: &Values) -> Result<MirrorConstants, CheckError> {
+        values
+            .positive("records", u32::MAX)
+            .map(MirrorConstants::no_fault)
     }
 
     fn build(

@@ -88,13 +88,13 @@ impl ShareProfile {
         format!("As kip-1226, but {difference}.")
     }
 
-    pub(super) fn settings(self) -> ShareSettings {
+    pub(super) fn settings(self, deliveries: u16) -> ShareSettings {
         let rules = match self {
             Self::Kafka42 => ShareRules::Kafka42,
             _ => ShareRules::Kafka44,
         };
         ShareSettings {
-            delivery_count_limit: ShareConstants::DELIVERIES,
+            delivery_count_limit: deliveries,
             max_record_locks: u32::MAX,
             record_lock_duration_ms: TimeMs(1),
             defects: ShareDefects {
@@ -112,6 +112,10 @@ impl ShareProfile {
 pub struct ShareConstants {
     /// Records produced.
     pub records: u32,
+    /// Maximum writes in flight from the leader to the share coordinator.
+    pub writes: u32,
+    /// `group.share.delivery.count.limit`
+    pub deliveries: u16,
     /// Changes of the leader.
     pub failovers: u32,
     /// Writes that never reach the share coordinator.
@@ -125,15 +129,17 @@ pub struct ShareConstants {
 }
 
 impl ShareConstants {
-    /// `group.share.delivery.count.limit`
+    /// The default of `deliveries`.
     pub(super) const DELIVERIES: u16 = 2;
-    /// Maximum writes in flight from the leader to the share coordinator.
-    pub(super) const WRITES: usize = 2;
+    /// The default of `writes`.
+    pub(super) const WRITES: u32 = 2;
 
     /// Returns a bound without faults.
     pub const fn no_fault(records: u32) -> Self {
         Self {
             records,
+            writes: Self::WRITES,
+            deliveries: Self::DELIVERIES,
             failovers: 0,
             lost_writes: 0,
             lost_responses: 0,

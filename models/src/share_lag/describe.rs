@@ -9,7 +9,7 @@ use super::constants::{ShareConstants, ShareProfile};
 use super::model::{ShareAction, ShareLag, properties};
 use super::state::{InFlightWrite, ShareLagState};
 use crate::macros::{action_kinds_from_variants, describe_properties};
-use crate::text::{broker, or_unknown};
+use crate::text::{broker, counted, or_unknown};
 
 fn write_text(write: &InFlightWrite) -> String {
     let state = write.state.name().to_lowercase();
@@ -44,15 +44,24 @@ impl Describe for ShareLag {
     }
 
     fn title(&self) -> String {
-        format!("share-lag {}, {}", self.name(), self.constants)
+        let defaults = (ShareConstants::WRITES, ShareConstants::DELIVERIES);
+        let bound = if (self.constants.writes, self.constants.deliveries) == defaults {
+            self.constants.to_string()
+        } else {
+            self.bound()
+        };
+        format!("share-lag {}, {bound}", self.name())
     }
 
     fn bound(&self) -> String {
-        let (writes, deliveries) = (ShareConstants::WRITES, ShareConstants::DELIVERIES);
+        let (writes, deliveries) = (
+            counted(self.constants.writes, "write"),
+            self.constants.deliveries,
+        );
         format!(
-            "{}, {writes} writes in flight, {deliveries} deliveries per record, Kafka {}",
+            "{}, {writes} in flight, delivery limit {deliveries}, Kafka {}",
             self.constants,
-            self.profile.settings().rules.name()
+            self.settings().rules.name()
         )
     }
 
@@ -104,7 +113,7 @@ impl Describe for ShareLag {
             .unwrap_or_else(|| from.clone());
         let leader = broker(to.leader_epoch as usize);
         let summary = summary_text(&to);
-        let write = from.writes[0].as_ref().map_or(String::new(), write_text);
+        let write = from.writes.first().map_or(String::new(), write_text);
         let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
         if self.profile == ShareProfile::EndFirst {
             readings.reverse();
@@ -191,7 +200,7 @@ impl Describe for ShareLag {
             Variable::new("leader: records", Value::seq(records)),
             Variable::new(
                 "writes in flight",
-                Value::seq(state.writes.iter().flatten().map(write_text)),
+                Value::seq(state.writes.iter().map(write_text)),
             ),
             Variable::new("persisted: start offset", state.persisted.start_offset),
             Variable::new("persisted: count", or_unknown(state.persisted.count)),

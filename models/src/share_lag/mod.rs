@@ -14,8 +14,9 @@ use std::sync::Arc;
 use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
 
 use crate::check::{Check, Models};
+use crate::error::CheckError;
 use crate::lag::{self, Fault, LagModel};
-use crate::parameter::Parameter;
+use crate::parameter::{Parameter, Values};
 
 mod constants;
 mod describe;
@@ -44,6 +45,8 @@ lag::SET,
 lag::condition_parameter::<ShareLag>(),
         Parameter::flag("all", "Check every profile").keeps_survey(),
         Parameter::number("records", 2, "Number of records produced"),
+Parameter::number("writes", ShareConstants::WRITES, "Maximum writes in flight to the share coordinator"),
+Parameter::number("deliveries", ShareConstants::DELIVERIES as u32, "Maximum deliveries of a record (group.share.delivery.count.limit)"),
     ],
     models: Models::Listed(lag::state_spaces::<ShareLag>),
     summarize: |results| {
@@ -60,6 +63,7 @@ impl LagModel for ShareLag {
     const PROFILES: &[ShareProfile] = &ShareProfile::ALL;
     const DEFAULT_PROFILES: &[ShareProfile] = &[ShareProfile::EndMinusStart, Self::RECOMMENDED];
     const RECOMMENDED: ShareProfile = ShareProfile::Kip1226;
+    const PROVISO: &str = "The end offset is read last.";
     const FAULTS: &[Fault<ShareConstants>] = &[
         Fault {
             name: "fail-over",
@@ -85,14 +89,14 @@ impl LagModel for ShareLag {
         Fault {
             name: "deletion",
             when: "after a deletion",
-            about: "The oldest records are deleted. The model omits the bugs that Kafka 4.4.0 then has: it can stall, or move its start offset back.",
+            about: "The oldest records are deleted. The model omits a stall that Kafka 4.4.0 can have if this follows a fail-over or a failed write.",
             is_default: true,
             allow: |it| it.log_moves = 1,
         },
         Fault {
             name: "offset-reset",
             when: "after an offset reset",
-            about: "An operator moves the start offset, possibly while a lag is computed.",
+            about: "An operator moves the start offset within the log, even during a report.",
             is_default: true,
             allow: |it| it.alterations = 1,
         },
@@ -114,10 +118,7 @@ impl LagModel for ShareLag {
             "delivery_complete_count",
             "The number of finished records from the start offset on.",
         ),
-        (
-            "end_offset",
-            "The offset after the last record. Read it after the other two.",
-        ),
+        ("end_offset", "The offset after the last committed record."),
     ];
 
     fn name_of(profile: ShareProfile) -> &'static str {
@@ -128,8 +129,12 @@ impl LagModel for ShareLag {
         profile.about()
     }
 
-    fn no_fault(records: u32) -> ShareConstants {
-        ShareConstants::no_fault(records)
+    fn no_fault(values: &Values) -> Result<ShareConstants, CheckError> {
+        Ok(ShareConstants {
+            writes: values.positive("writes", u32::MAX)?,
+            deliveries: values.positive("deliveries", i16::MAX as u32)? as u16,
+            ..ShareConstants::no_fault(values.positive("records", u32::MAX)?)
+        })
     }
 
     fn build(

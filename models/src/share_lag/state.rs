@@ -10,7 +10,6 @@ use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{OffsetRange, RecordState, StateBatch};
 use smallvec::SmallVec;
 
-use super::constants::ShareConstants;
 use crate::lag::Rises;
 
 /// An item for each offset below the log's end offset.
@@ -118,7 +117,7 @@ pub struct ShareLagState {
     pub(crate) gap_search: Option<Offset>,
     pub(crate) records: ByOffset<RecordSlot>,
     /// The writes in flight, oldest first.
-    pub(crate) writes: [Option<InFlightWrite>; ShareConstants::WRITES],
+    pub(crate) writes: SmallVec<[InFlightWrite; 2]>,
     pub(crate) persisted: PersistedState,
     /// The group coordinator's first reading, until it makes the second.
     pub(crate) read: Option<Reading>,
@@ -133,7 +132,7 @@ pub struct ShareLagState {
     pub(crate) log_moves: u32,
     /// Whether each record was ever finished: in a persisted terminal state, deleted from the log, or below a reset offset.
     pub(crate) done: ByOffset<bool>,
-    /// The highest SPSO since the last reset.
+    /// The highest SPSO since the leader read the persisted state.
     pub(crate) start_offset_max: Offset,
     /// The backlog has risen without new records, after `read`.
     pub(crate) backlog_rose_since_read: bool,
@@ -162,21 +161,21 @@ impl ShareLagState {
 
     /// Gives one delivery count to all records that are finished for good, which merges equivalent states.
     /// No later write competes with their persisted state, so nothing reads their counts again.
-    pub(super) fn forget_final_deliveries(&mut self) {
+    pub(super) fn forget_final_deliveries(&mut self, limit: u16) {
         if !self.leader_is_current() {
             return;
         }
         let records = self.records.iter_mut().zip(&mut self.persisted.records);
         for (at, (slot, persisted)) in (0..).zip(records) {
             if slot.is_settled() {
-                slot.deliveries = ShareConstants::DELIVERIES;
+                slot.deliveries = limit;
             }
             if let Some((state, deliveries)) = persisted
                 && state.is_terminal()
                 && (slot.is_settled() || slot.state.is_none() && at < self.start_offset)
-                && self.writes.iter().flatten().all(|write| write.offset != at)
+                && self.writes.iter().all(|write| write.offset != at)
             {
-                *deliveries = ShareConstants::DELIVERIES;
+                *deliveries = limit;
             }
         }
     }

@@ -1,12 +1,11 @@
 //! Steps that convert the model's state to the protocol's types, call them, and store the result.
 
 use isrlab_sim::protocol::share::{
-    Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareState, StateWrite,
-    UNKNOWN_COUNT,
+    Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareSettings, ShareState,
+    StateWrite, UNKNOWN_COUNT,
 };
 use isrlab_sim::protocol::{Offset, TimeMs};
 
-use super::constants::ShareProfile;
 use super::state::{InFlightWrite, RecordSlot, ShareLagState, WriteKind, batch};
 
 /// The only member of the share group.
@@ -28,7 +27,7 @@ fn write_id(offset: Offset, kind: WriteKind) -> u64 {
 
 impl ShareLagState {
     /// Returns the leader's state as the protocol's type.
-    pub(super) fn partition(&self, profile: ShareProfile) -> SharePartition {
+    pub(super) fn partition(&self, settings: ShareSettings) -> SharePartition {
         let records = (0..).zip(&self.records).filter_map(|(offset, slot)| {
             let state = slot.state?;
             let record = Record {
@@ -50,7 +49,7 @@ impl ShareLagState {
             Some((offset, record))
         });
         SharePartition::restored(
-            profile.settings(),
+            settings,
             self.leader_epoch,
             self.state_epoch,
             self.start_offset..self.end_offset,
@@ -79,22 +78,17 @@ impl ShareLagState {
         }
     }
 
-    /// Applies `update` to the leader's share partition, and sends the write that it returns. `None` if too many writes
-    /// are in flight.
+    /// Applies `update` to the leader's share partition, and sends the write that it returns.
     pub(super) fn update_partition(
         &mut self,
-        profile: ShareProfile,
+        settings: ShareSettings,
         kind: WriteKind,
         update: impl FnOnce(&mut SharePartition) -> Option<StateWrite>,
-    ) -> Option<()> {
-        let mut partition = self.partition(profile);
+    ) {
+        let mut partition = self.partition(settings);
         let write = update(&mut partition);
         self.set_partition(&partition);
-        if let Some(write) = write {
-            *self.writes.iter_mut().find(|slot| slot.is_none())? =
-                Some(from_protocol(&write, kind));
-        }
-        Some(())
+        self.writes.extend(write.map(|it| from_protocol(&it, kind)));
     }
 
     /// Returns the share coordinator's state as the protocol's type.
@@ -129,9 +123,9 @@ impl ShareLagState {
     }
 
     /// The leader reads the persisted state, after its election or after it was fenced.
-    pub(super) fn read_state(&mut self, profile: ShareProfile) {
+    pub(super) fn read_state(&mut self, settings: ShareSettings) {
         let mut state = self.share_state();
-        let mut partition = SharePartition::new(profile.settings(), self.leader_epoch);
+        let mut partition = SharePartition::new(settings, self.leader_epoch);
         let log_start = self.log_start;
         let read = state
             .read(self.leader_epoch)
@@ -145,8 +139,8 @@ impl ShareLagState {
         if altered {
             self.done.fill(false);
             self.mark_done(0..self.persisted.start_offset.max(self.log_start));
-            self.start_offset_max = 0;
         }
+        self.start_offset_max = 0;
         for batch in state
             .batches()
             .iter()
@@ -158,25 +152,30 @@ impl ShareLagState {
         self.set_partition(&partition);
     }
 
-    /// Ends the oldest write in flight. `None` if there is none.
-    pub(super) fn end_write(&mut self, profile: ShareProfile, outcome: WriteOutcome) -> Option<()> {
-        let write = self.writes[0]?;
-        self.writes = [self.writes[1], None];
+    /// Ends the oldest write in flight. `None` if there is none. With `is_fenced`, outdated writes are refused.
+    pub(super) fn end_write(
+        &mut self,
+        settings: ShareSettings,
+        is_fenced: bool,
+        outcome: WriteOutcome,
+    ) -> Option<()> {
+        let write = *self.writes.first()?;
+        self.writes.remove(0);
         let mut succeeded = outcome == WriteOutcome::Delivered;
         self.lost_writes += u32::from(outcome == WriteOutcome::RequestLost);
         self.lost_responses += u32::from(outcome == WriteOutcome::ResponseLost);
         if outcome != WriteOutcome::RequestLost {
             let mut state = self.share_state();
             let mut request = to_protocol(&write);
-            if profile == ShareProfile::NoFencing {
+            if !is_fenced {
                 request.leader_epoch = self.persisted.leader_epoch;
                 request.state_epoch = self.persisted.state_epoch;
             }
-            succeeded &= state.write(&request, profile.settings().rules).is_ok();
+            succeeded &= state.write(&request, settings.rules).is_ok();
             self.set_share_state(&state);
         }
         if write.leader_epoch == self.leader_epoch && write.state_epoch == self.state_epoch {
-            let mut partition = self.partition(profile);
+            let mut partition = self.partition(settings);
             partition.complete_write(write_id(write.offset, write.kind), succeeded);
             self.done[write.offset as usize] |= succeeded && write.state.is_terminal();
             self.set_partition(&partition);

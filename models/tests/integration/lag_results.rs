@@ -190,3 +190,13 @@ fn each_defect_has_a_counterexample() {
     assert!(extra("broken-no-fencing", "2 records, 1 fail-over").contains("never-understated"));
     assert!(extra("broken-read-order", "2 records").contains("never-negative"));
 }
+
+#[test]
+fn more_writes_or_deliveries_give_more_states() {
+    let states = |bounds: &str| {
+        let line = format!("share-lag --condition no-fault --records 1 {bounds}");
+        results(&line).reports[0].distinct_states
+    };
+    assert!(states("") < states("--deliveries 3"));
+    assert!(states("--deliveries 3") < states("--deliveries 3 --writes 3"));
+}

@@ -57,11 +57,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 10] = [
         explain: explain_lag,
     },
     PropertyDef {
-        info: PropertyInfo::guarantee(
-            "start-offset-never-back",
-            "only a reset lowers the leader's start offset",
-            "the start offset is above 0",
-        ),
+        info: shared(Property::StartOffsetNeverBack),
         premise: |_, state| state.leader_is_current() && state.start_offset > 0,
         holds: |_, state| {
             !state.leader_is_current() || state.start_offset >= state.start_offset_max
@@ -115,7 +111,7 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
         ShareProfile::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
         _ => state.read_is_current,
     };
-    model.lag_if_reported(state).is_some() && reading_is_current && state.writes[0].is_none()
+    model.lag_if_reported(state).is_some() && reading_is_current && state.writes.is_empty()
 }
 
 /// Whether the group has finished all records (at least one), and the inputs of the lag are up to date.
