@@ -301,6 +301,8 @@ impl Outcome {
     /// Names the invariant that this state violates, if any.
     fn violation(&self) -> Option<&'static str> {
         let mut deleted = self.records.iter().filter(|record| record.0 < self.spso);
+        let in_flight = self.records.iter().filter(|record| record.0 >= self.spso);
+        let complete = in_flight.filter(|record| state_of(record.1).is_terminal());
         if self.partition_state == "FAILED" {
             None
         } else if self.acquired.iter().any(|range| range.0 < self.spso) {
@@ -309,6 +311,8 @@ impl Outcome {
             Some("a deleted record is available")
         } else if self.next_fetch_offset < self.spso {
             Some("the next fetch offset is deleted")
+        } else if self.delivery_complete_count != complete.count() as Offset {
+            Some("the count differs from the records")
         } else {
             None
         }
@@ -375,12 +379,13 @@ fn run_folder(folder: &Path) -> ((usize, usize, usize), Vec<(&'static str, usize
 #[test]
 fn share_vectors_of_the_project() {
     let (counts, violations) = run_folder(&vectors::project_folder("share"));
-    assert_eq!(counts, (3, 478, 22_090));
+    assert_eq!(counts, (3, 479, 22_094));
     assert_eq!(
         violations,
         [
             ("a deleted record is acquired", 26),
             ("a deleted record is available", 1),
+            ("the count differs from the records", 1),
             ("the next fetch offset is deleted", 12)
         ]
     );
