@@ -4,7 +4,10 @@ use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Evaluation};
 use isrlab_sim::properties::Property;
-use isrlab_sim::summary::{InvariantResult, LimitKind, MetricId, ReadAt, RunSummary};
+use isrlab_sim::protocol::formula::LagInput;
+use isrlab_sim::summary::{
+    FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
+};
 
 use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation};
 
@@ -58,6 +61,18 @@ pub(crate) fn checks(
             "",
         )
     }));
+    for formula in &cell.spec.lag.own_formulas {
+        if summary.lag.formula(&formula.name).max.is_none() {
+            let name = format!("the formula {} keeps its guarantees", formula.name);
+            let reason = "its inputs were never all known (see lag.csv)";
+            checks.push(Check::new(
+                CheckKind::Expectation,
+                &name,
+                Status::NotTested,
+                reason,
+            ));
+        }
+    }
     if summary.events == 0 {
         checks.push(Check::not_tested(
             CheckKind::Start,
@@ -112,8 +127,8 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 .lag
                 .own_violations
                 .iter()
-                .filter(|it| it.0 == found.property);
-            Vec::from_iter(own.map(|(_, name)| format!("formula {name}"))).join(", ")
+                .filter(|it| it.property == found.property);
+            Vec::from_iter(own.map(describe_report)).join("; ")
         } else {
             findings.repetition_note("")
         };
@@ -166,6 +181,21 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         })
     }));
     checks
+}
+
+fn describe_report(report: &FormulaViolation) -> String {
+    let inputs = LagInput::ALL
+        .into_iter()
+        .filter_map(|it| Some(format!("{it} = {}", report.inputs.get(it)?)));
+    format!(
+        "formula {} reported {} for a backlog of {}, from {}",
+        report.formula.name(),
+        report
+            .lag
+            .map_or("nothing".to_owned(), |lag| lag.to_string()),
+        report.backlog,
+        Vec::from_iter(inputs).join(", ")
+    )
 }
 
 fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {

@@ -48,7 +48,12 @@ impl RuleFile {
         let text = match rule_library().iter().find(|entry| entry.name == reference) {
             Some(entry) => Ok(entry.text.to_owned()),
             None => read_file(Path::new(reference), "a rule file", |name| {
-                let all = || format!("the built-in rules are {}", names().join(", "));
+                let all = || {
+                    format!(
+                        "give a file, a formula such as 'end_offset - lro - 1', or one of the ISR rules {}",
+                        names().join(", ")
+                    )
+                };
                 let file = format!("{reference}.toml");
                 let near = Path::new(&file)
                     .is_file()

@@ -106,10 +106,24 @@ impl Lab {
 
     /// Runs a command line as it is printed for people, `isrlab …`.
     pub(crate) fn run_line(&self, line: &str) -> Got {
-        let words: Vec<&str> = line.split_whitespace().collect();
+        let words: Vec<&str> = split_words(line).collect();
         assert_eq!(words[0], "isrlab", "{line}");
         self.run(&words[1..])
     }
+}
+
+/// Splits a command line at spaces. A text in single quotes is one word.
+pub(crate) fn split_words(line: &str) -> impl Iterator<Item = &str> {
+    let mut is_quoted = false;
+    let words = line.split(move |c: char| {
+        is_quoted ^= c == '\'';
+        c.is_whitespace() && !is_quoted
+    });
+    words.filter(|word| !word.is_empty()).map(|word| {
+        word.strip_prefix('\'')
+            .and_then(|it| it.strip_suffix('\''))
+            .unwrap_or(word)
+    })
 }
 
 impl Got {

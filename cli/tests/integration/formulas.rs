@@ -67,6 +67,12 @@ fn a_violation_names_the_formula_and_the_guarantee() {
             "(lro - end_offset) * 9000000000000000000",
             "never-understated",
         ),
+        (
+            "mirror-lag-gaps",
+            MIRROR,
+            "end_offset - lro + 1000",
+            "never-overstated",
+        ),
         ("kip-1226", SHARE, "end_offset - start_offset", "exact"),
         (
             "kip-1226",
@@ -98,6 +104,7 @@ fn a_mistake_in_a_formula_is_explained() {
     lab.write("both.toml", "lag = 'end_offset - lro'\njoins = 'true'");
     for (rule, message) in [
         ("end_ofset - lro", "did you mean \"end_offset\"?"),
+        ("LEO - lro", "write end_offset"),
         ("end_offset", "is an offset"),
         ("end_offset > lro", "is a condition"),
         ("(end_offset - lro) / 0", "divides by 0"),
@@ -139,4 +146,34 @@ fn a_shown_formula_runs_and_the_stored_command_repeats_it() {
         .code(0);
     let lags = lab.read("again/lag.csv");
     assert!(lags.contains("custom-corrected-14112") && lags == lab.read("first/lag.csv"));
+}
+
+#[test]
+fn a_formula_without_its_inputs_is_not_tested() {
+    let lab = Lab::new();
+    let got = lab.run(&[
+        "replay",
+        "kip-1226",
+        "--profile",
+        "kafka-4.1",
+        "--rule",
+        SHARE,
+        "--strict",
+    ]);
+    got.code(3).out_has("its inputs were never all known");
+}
+
+#[test]
+fn only_flushed_is_reported_while_the_task_is_stopped() {
+    let lab = Lab::new();
+    lab.run_line("isrlab replay kafka-14112 --set fault.task-killed.restart.after=5s --out o")
+        .code(0);
+    let mut rows = lab.rows("o/lag.csv");
+    rows.retain(|row| {
+        row["time_ms"].parse() == Ok(52_000.0) && !row["reported_records"].is_empty()
+    });
+    assert_eq!(
+        Vec::from_iter(rows.iter().map(|row| &row["formula"])),
+        ["flushed"]
+    );
 }

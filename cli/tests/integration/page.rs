@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use snapbox::{Data, assert_data_eq};
 
-use crate::common::{Lab, root, unwrapped};
+use crate::common::{Lab, root, split_words, unwrapped};
 
 /// Commands with one of these words need Java, a browser or Dask, so they are only parsed.
 const NEED_OTHER_PROGRAMS: [&str; 4] = ["reproduce", "play", "explore", "--on"];
@@ -50,7 +50,7 @@ impl Command {
             line: if has_placeholder {
                 format!("isrlab {}", arguments.split(' ').next()?)
             } else {
-                line.replace('\'', "")
+                line.to_owned()
             },
             exit_code: exit_code.map_or(0, |(_, rest)| rest[..1].parse().unwrap()),
             stdout_file: (!file.is_empty()).then(|| file.to_owned()),
@@ -113,15 +113,7 @@ fn excerpt(output: &str, shown: &str) -> String {
 
 /// Makes a command independent of the machine's speed and of the current folder.
 fn repeatable(line: &str) -> Vec<String> {
-    // Every second part is in quotes, and is one word.
-    let words = line
-        .split('\'')
-        .enumerate()
-        .flat_map(|(index, part)| match index % 2 {
-            0 => part.split_whitespace().collect(),
-            _ => vec![part],
-        });
-    let mut words = Vec::from_iter(words.skip(1).map(str::to_owned));
+    let mut words = Vec::from_iter(split_words(line).skip(1).map(str::to_owned));
     for word in &mut words {
         if word.starts_with("kafka/") {
             *word = root().join(&word).display().to_string();

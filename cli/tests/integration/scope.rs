@@ -41,7 +41,7 @@ fn a_suspended_property_is_not_tested_and_says_why() {
         ("share-lag-loses-acquired", "no-record-lost", "this version"),
         (
             "mirror-lag-source-recreated",
-            "never-understated",
+            "commits-acknowledged",
             "replaced records",
         ),
         ("kafka-9672", "leaves-in-time", "KAFKA-9672"),

@@ -97,10 +97,19 @@ pub(crate) fn formula(
     check_parameter_names(&table.parameters, at.entry("parameters"))?;
     let inputs = LagInput::ALL.into_iter().map(|it| (it.to_string(), it));
     let names = names(&table.parameters, inputs);
+    // KAFKA-14112 calls the end offset LEO, for which the closest name would be `lro`.
+    let explain_leo = |problem: Problem| {
+        let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
+        if words.any(|word| word.eq_ignore_ascii_case("leo")) {
+            problem.help("write end_offset for the LEO".to_owned())
+        } else {
+            problem
+        }
+    };
     let formula = OwnFormula {
         name: table.name().to_owned(),
         text: text.split_whitespace().join(" "),
-        expression: parse(text, Unit::Records, &names, at.entry("lag"))?,
+        expression: parse(text, Unit::Records, &names, at.entry("lag")).map_err(explain_leo)?,
     };
     if !ReaderKind::ALL.into_iter().any(|kind| formula.fits(kind)) {
         let accepted = ReaderKind::ALL

@@ -62,7 +62,7 @@ fn a_share_group_from_before_the_upgrade_has_no_lag_until_it_writes() {
     );
 }
 
-/// Each sample has the true lag, the reported lag and the age of the end offset.
+/// Each sample has the backlog, the reported lag and the age of the end offset.
 #[test]
 fn a_mirror_is_sampled_once_for_each_rule() {
     #[derive(Default)]
@@ -210,7 +210,7 @@ fn errors_list_the_accepted_values() {
         (
             "mirror-lag",
             "holds = ",
-            "at = '1s'\nof = 'mirror us'\nholds = ",
+            "at = '1s'\nof = 'mirror us by hand'\nholds = ",
             "\"end-offsets\" or \"flushed\"",
         ),
         (

@@ -20,7 +20,7 @@ const FAULTS: [&str; 7] = [
     "kind = 'partition'\nfrom = 'm'\nfor = '7s'",
 ];
 
-/// The true lag and the number of copied records in the last sample.
+/// The backlog and the number of copied records in the last sample.
 #[derive(Default)]
 struct LastSample(i64, u64);
 

@@ -53,7 +53,8 @@ pub struct LagInputs {
 }
 
 impl LagInputs {
-    fn get(self, input: LagInput) -> Option<i64> {
+    /// Returns the value of one input; `None` if it is unknown.
+    pub fn get(self, input: LagInput) -> Option<i64> {
         match input {
             LagInput::EndOffset => self.end_offset,
             LagInput::Lro => self.lro,

@@ -1,12 +1,12 @@
 //! Statistics of the lags of mirrors and share groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::{Backlog, Outlook};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Drained, LagParts, LagSample, PartitionIndex, QuietRises};
 use crate::properties::Property;
-use crate::protocol::formula::{Formula, ReaderKind};
+use crate::protocol::formula::{Formula, LagInputs, ReaderKind};
 use crate::protocol::share::ShareOffset;
 
 /// The lags that one formula reported, in records. Lags and errors are about the total of a mirror
@@ -44,8 +44,25 @@ pub struct LagSummary {
     pub unread: BTreeMap<PartitionIndex, i64>,
     /// Whether a mirror flushed an offset that its version would have failed to flush (KAFKA-12226).
     pub has_failed_flush: bool,
-    /// Each guarantee that a formula of the user violated at any time, with the formula's name.
-    pub own_violations: BTreeSet<(Property, String)>,
+    /// The first violation of each guarantee by each formula of the user, also while the run settles.
+    pub own_violations: Vec<FormulaViolation>,
+}
+
+/// A report in which a formula of the user broke a guarantee that the recommended formula kept.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormulaViolation {
+    /// Always a [`Formula::Own`].
+    pub formula: Formula,
+    /// One of the guarantees about lag.
+    pub property: Property,
+    /// When the lag was computed.
+    pub at: SimTime,
+    /// In records; `None` if it was unknown.
+    pub lag: Option<i64>,
+    /// The values from which it was computed.
+    pub inputs: LagInputs,
+    /// The backlog below its end offset, in records.
+    pub backlog: i64,
 }
 
 /// The backlog and the reported lags of one mirror or share group.

@@ -20,7 +20,7 @@ pub use bottleneck::{Bottleneck, LimitKind};
 pub use catch_up::{CatchUp, Forecast};
 pub use cut_short::CutShort;
 pub use invariant::{InvariantResult, InvariantViolation};
-pub use lag::{LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
+pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use operation::OperationSummary;
 pub(crate) use producer::ProducerCount;

@@ -4,6 +4,7 @@ use isrlab_runner::{
     CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
     Statistic,
 };
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId::{self, *};
 use itertools::Itertools;
@@ -62,15 +63,11 @@ struct Harm<'a> {
 
 /// Returns the verdict of a replay or a sweep.
 ///
-/// `answers` are clauses that compare lag formulas or timestamp policies in one seed. They lead a brief report.
-pub(crate) fn verdict(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict {
+/// `answers` are clauses that compare lag formulas or timestamp policies in one seed.
+pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
     let results = grid.results;
     let mut clauses = clauses(grid, worst_check(results));
-    if checks::is_brief(results) && !answers.is_empty() {
-        // One clause explains the mark.
-        clauses.truncate(usize::from(results.outcome() > Outcome::Passed));
-        clauses.splice(..0, answers.drain(..));
-    } else if !has_harm(results)
+    if !has_harm(results)
         && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
     {
         clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
@@ -87,6 +84,24 @@ pub(crate) fn verdict(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict {
         remarks.extend(summary.lines().map(String::from));
     }
     from_clauses(results.outcome(), &clauses, remarks)
+}
+
+/// Returns the verdict of a brief report: a sentence for each of the `answers`, and one that explains a warning.
+pub(crate) fn from_answers(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict {
+    let (results, outcome) = (grid.results, grid.results.outcome());
+    // The answer about a timestamp policy already counts its rejections.
+    let is_explained =
+        harms(results).first().and_then(|it| it.metric) == Some(TimestampRecordsRejected);
+    let worst = worst_check(results);
+    if outcome > Outcome::Passed && (worst.is_some() || !is_explained) {
+        answers.extend(clauses(grid, worst).into_iter().next());
+    }
+    let mut sentences = answers.iter().map(|it| human::capitalized(it) + ".");
+    Verdict {
+        mark: outcome.into(),
+        headline: sentences.next().unwrap_or_default(),
+        remarks: sentences.collect(),
+    }
 }
 
 pub(crate) fn has_harm(results: &Results) -> bool {
@@ -169,9 +184,14 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
     let first = groups.next()?;
     let CheckTotal { outcome, check, .. } = first[0];
     let others = groups.filter(|group| group[0].outcome == *outcome).count();
+    let cause = if check.cause == Cause::OwnFormula.name() {
+        check.evidence.clone()
+    } else {
+        format!("cause: {}", check.cause)
+    };
     let remarks = [
         // The clause about a loss has its own causes.
-        (!check.cause.is_empty() && !has_loss(&harms)).then(|| format!("cause: {}", check.cause)),
+        (!check.cause.is_empty() && !has_loss(&harms)).then_some(cause),
         (others > 0).then(|| format!("and {}", counted(others, "more check"))),
     ];
     let others = in_brackets("", remarks.into_iter().flatten());

@@ -19,6 +19,8 @@ pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section
         checks.filter_map(move |check| Some((run, check, check.violation.as_deref()?)))
     });
     let checks = checks
+        // No event of the cluster explains a mistake in a formula.
+        .filter(|(_, check, _)| check.cause != Cause::OwnFormula.name())
         .sorted_by_key(|(_, check, _)| (is_ordinary(check), Reverse(check.status)))
         .unique_by(|(run, check, _)| (run.spec.profile.name(), &check.cause));
     let mut blocks = Vec::new();

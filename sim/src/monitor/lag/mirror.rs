@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::Judge;
 use super::backlog::Backlog;
-use super::reports::Reports;
+use super::reports::{Reports, Round};
 use crate::engine::SimTime;
 use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView};
 use crate::event::{LagParts, LagSample};
@@ -65,8 +65,8 @@ pub(crate) struct MirrorRecord {
     passed: Option<Offset>,
     /// One for each formula.
     pub(super) reports: Vec<Reports>,
-    /// The task has started, and cleared the meter, since the meter last reported a lag.
-    has_restarted: ByFormula<bool>,
+    /// A stopped task has no metrics. Only `flushed` is computed outside of it.
+    is_stopped: bool,
     conditions: Conditions,
 }
 
@@ -90,7 +90,7 @@ impl MirrorRecord {
             acknowledged: 0,
             passed: None,
             reports: formulas.iter().cloned().map(Reports::new).collect(),
-            has_restarted: Default::default(),
+            is_stopped: false,
             conditions: Conditions::default(),
         }
     }
@@ -114,16 +114,17 @@ impl MirrorRecord {
         judge: &mut Judge<'_>,
     ) {
         match event {
-            MirrorEvent::Started => {
-                self.has_restarted = MirrorFormula::ALL.map(|it| it != MirrorFormula::Flushed);
+            MirrorEvent::Started => self.is_stopped = false,
+            MirrorEvent::Stopped => {
+                self.is_stopped = true;
+                self.restore_from(state.flushed_offset.map_or(0, |it| it + 1));
                 for reports in &mut self.reports {
-                    if self.has_restarted[meter_of(&reports.formula) as usize] {
+                    if meter_of(&reports.formula) != MirrorFormula::Flushed {
                         reports.lag = None;
                         reports.inputs = Default::default();
                     }
                 }
             }
-            MirrorEvent::Stopped => self.restore_from(state.flushed_offset.map_or(0, |it| it + 1)),
             MirrorEvent::Recreated(base) => {
                 self.base = base;
                 for reports in &mut self.reports {
@@ -173,9 +174,13 @@ impl MirrorRecord {
         state: MirrorView<'_>,
         judge: &mut Judge<'_>,
     ) {
+        let mut round = Round::new(judge, self.backlog.backlog_in(0..end));
         for index in 0..self.reports.len() {
             let reports = &mut self.reports[index];
             let meter = &state.meters[meter_of(&reports.formula) as usize];
+            if self.is_stopped && meter.formula() != MirrorFormula::Flushed {
+                continue;
+            }
             let is_new = was_used[meter.formula() as usize];
             if is_new {
                 reports.inputs = meter.inputs();
@@ -186,11 +191,8 @@ impl MirrorRecord {
             }
             // `last-polled` ignores an empty poll, so it reports its old lag again.
             if is_new || (is_poll && !meter.formula().is_sampled()) {
-                self.check_lag(index, end, state, judge);
+                self.check_lag(index, end, state, &mut round);
             }
-        }
-        for (has_restarted, meter) in self.has_restarted.iter_mut().zip(state.meters) {
-            *has_restarted &= meter.state().reported.is_none();
         }
     }
 
@@ -213,13 +215,16 @@ impl MirrorRecord {
         index: usize,
         end: Offset,
         state: MirrorView<'_>,
-        judge: &mut Judge<'_>,
+        round: &mut Round<'_, '_>,
     ) {
         let reports = &mut self.reports[index];
         let (formula, lag) = (meter_of(&reports.formula), reports.lag);
-        let backlog = self.backlog.backlog_in(0..end);
+        let backlog = round.backlog;
+        let has_setback = formula != MirrorFormula::Flushed
+            && reports
+                .previous
+                .is_some_and(|(_, setbacks)| setbacks < self.setbacks);
         let rise = lag.and_then(|lag| reports.count_rise(LagReport { lag, end }, self.setbacks));
-        let has_restarted = self.has_restarted[formula as usize];
         let committable = state.task.committable();
         let is_drained = backlog == 0
             && committable.is_some()
@@ -230,17 +235,17 @@ impl MirrorRecord {
         }
 
         let wrong_lro = self.conditions.wrong_lro(formula);
-        // Unlike in the model, a poll can end before the log does. `last-polled` ignores the rest.
+        // A poll can end before the log does. `last-polled` ignores the rest.
         let sees_end = formula != MirrorFormula::LastPolled;
         if let Some(rise) = rise {
             let excuse = wrong_lro
-                .or(has_restarted.then_some("not promised for a mirror across a restart"))
+                .or(has_setback.then_some("not promised for a mirror across a restart"))
                 .or((!sees_end).then_some("not promised by the formula last-polled"));
-            reports.check(LagMonotone, rise == 0, excuse, judge);
+            reports.check(LagMonotone, rise == 0, excuse, round);
         }
         if let Some(lag) = lag.filter(|_| sees_end) {
             let holds = !self.backlog.is_understated(LagReport { lag, end });
-            reports.check(LagNeverUnderstated, holds, wrong_lro, judge);
+            reports.check(LagNeverUnderstated, holds, wrong_lro, round);
         }
         if !reports.promises_all() {
             return;
@@ -255,12 +260,12 @@ impl MirrorRecord {
                 .has_skipped
                 .then_some("not promised after a deletion"));
         if let Some(lag) = lag {
-            reports.check(LagNeverNegative, lag >= 0, None, judge);
+            reports.check(LagNeverNegative, lag >= 0, None, round);
             let holds = lag <= backlog;
-            reports.check(LagNeverOverstated, holds, too_high, judge);
+            reports.check(LagNeverOverstated, holds, too_high, round);
         }
         if is_drained {
-            reports.check(LagReachesZero, lag == Some(0), too_high, judge);
+            reports.check(LagReachesZero, lag == Some(0), too_high, round);
         }
     }
 

@@ -1,4 +1,4 @@
-//! The true lags of followers, consumers, mirrors and share groups.
+//! The lags of followers and consumers, and the backlogs of mirrors and share groups.
 //!
 //! They come from the logs, and are measured after each event that can change them. So they also grow
 //! for a reader that sends no request, and no peak falls between two samples.
@@ -21,12 +21,11 @@ use crate::event::reader::{
     MirrorEvent, MirrorView, ReaderPartition, SharePartitionEvent, ShareView,
 };
 use crate::event::{Event, LagSample, Observer};
-use crate::properties::Property;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::formula::{Formula, ReaderKind};
 use crate::protocol::node::{Consumer, NodeEvent};
 use crate::spec::ClusterSpec;
-use crate::summary::Backlog;
+use crate::summary::{Backlog, FormulaViolation};
 
 /// Read access to the consumers and share groups.
 pub(crate) struct Readers<'a, 'b> {
@@ -205,7 +204,7 @@ impl Monitor {
         let mirror = &mut self.lags.mirrors[id.reader];
         let changes_lag = matches!(
             event,
-            MirrorEvent::Started | MirrorEvent::EndOffsetRead { .. }
+            MirrorEvent::Stopped | MirrorEvent::EndOffsetRead { .. }
         );
         let record = &mut mirror.records[id.index];
         let (reported, partition) = (&mut self.reported, record.source);
@@ -374,20 +373,17 @@ impl Monitor {
         observer.emit(at, Event::Lag(&LagSample::total(samples)));
     }
 
-    /// Returns each guarantee that a formula of the user has violated, with the formula's name.
-    pub(crate) fn own_formula_violations(&self) -> BTreeSet<(Property, String)> {
+    /// Returns the first violation of each guarantee by each formula of the user.
+    pub(crate) fn own_formula_violations(&self) -> Vec<FormulaViolation> {
         let mirrors = self.lags.mirrors.iter().flat_map(|it| &it.records);
         let groups = self.lags.share_groups.iter().flat_map(|it| &it.records);
         let all = mirrors
             .flat_map(|it| &it.reports)
             .chain(groups.flat_map(|it| &it.reports));
-        let mut violations = BTreeSet::new();
-        for reports in all.filter(|it| it.formula.is_own()) {
-            let violated = Property::ALL
-                .iter()
-                .filter(|&&it| reports.violated.contains(it));
-            violations.extend(violated.map(|&it| (it, reports.formula.name().to_owned())));
-        }
+        let mut violations = Vec::from_iter(all.flat_map(|it| &it.violations).cloned());
+        violations.sort_by_key(|it| it.at);
+        let mut seen = BTreeSet::new();
+        violations.retain(|it| seen.insert((it.property, it.formula.name().to_owned())));
         violations
     }
 

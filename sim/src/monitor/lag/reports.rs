@@ -5,6 +5,26 @@ use crate::event::{Cause, Drained, Evaluation, QuietRises};
 use crate::properties::lag::LagReport;
 use crate::properties::{Property, PropertySet};
 use crate::protocol::formula::{Formula, LagInputs};
+use crate::summary::FormulaViolation;
+
+/// Judges the lags that the formulas compute from one end offset. Own formulas must come last.
+pub(super) struct Round<'a, 'b> {
+    judge: &'a mut Judge<'b>,
+    /// The backlog below that end offset.
+    pub backlog: i64,
+    /// The guarantees that the recommended formula has not kept.
+    failed: PropertySet,
+}
+
+impl<'a, 'b> Round<'a, 'b> {
+    pub(super) fn new(judge: &'a mut Judge<'b>, backlog: i64) -> Self {
+        Round {
+            judge,
+            backlog,
+            failed: PropertySet::default(),
+        }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Reports {
@@ -17,8 +37,8 @@ pub(super) struct Reports {
     pub previous: Option<(LagReport, u64)>,
     pub rises: QuietRises,
     pub drained: Drained,
-    /// The guarantees that an own formula has violated.
-    pub violated: PropertySet,
+    /// For an own formula, the first violation of each guarantee.
+    pub violations: Vec<FormulaViolation>,
 }
 
 impl Reports {
@@ -30,7 +50,7 @@ impl Reports {
             previous: None,
             rises: QuietRises::default(),
             drained: Drained::NotTested,
-            violated: PropertySet::default(),
+            violations: Vec::new(),
         }
     }
 
@@ -64,21 +84,41 @@ impl Reports {
     }
 
     /// As [`Judge::check`]. The guarantees of a run describe the recommended formula, so the others
-    /// report only their violations.
+    /// report only their violations. An own formula is excused only if the recommended one fails too.
     pub(super) fn check(
         &mut self,
         property: Property,
         holds: bool,
         excuse: Option<&'static str>,
-        judge: &mut Judge<'_>,
+        round: &mut Round<'_, '_>,
     ) {
-        let is_violated = !holds && excuse.is_none();
-        if is_violated && self.formula.is_own() {
-            if self.violated.insert(property) {
-                judge.record(property, Evaluation::Violated(Cause::OwnFormula));
+        if self.formula.is_recommended() {
+            round.judge.check(property, holds, excuse);
+            if !holds {
+                round.failed.insert(property);
             }
-        } else if is_violated || self.formula.is_recommended() {
-            judge.check(property, holds, excuse);
+        } else if self.formula.is_own() {
+            if !holds && !round.failed.contains(property) {
+                self.add_violation(property, round);
+            }
+        } else if !holds && excuse.is_none() {
+            round.judge.check(property, holds, None);
+        }
+    }
+
+    fn add_violation(&mut self, property: Property, round: &mut Round<'_, '_>) {
+        if self.violations.iter().all(|it| it.property != property) {
+            round
+                .judge
+                .record(property, Evaluation::Violated(Cause::OwnFormula));
+            self.violations.push(FormulaViolation {
+                formula: self.formula.clone(),
+                property,
+                at: round.judge.now,
+                lag: self.lag,
+                inputs: self.inputs,
+                backlog: round.backlog,
+            });
         }
     }
 }
