@@ -4,6 +4,7 @@ use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::TimeMs;
+use isrlab_sim::protocol::formula::{Formula, MirrorFormula};
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_sim::summary::metric::{OverSeeds, Unit};
 
@@ -153,4 +154,10 @@ pub(crate) fn timestamp_policy(policy: &TimestampPolicy) -> String {
         (Some(ahead), Some(behind)) => format!("limits of {ahead} ahead and {behind} behind"),
     };
     format!("CreateTime with {limits}")
+}
+
+/// Whether the terminal and the figure show a formula. The page's table and `lag.csv` also have the others.
+pub(crate) fn is_main(formula: &Formula) -> bool {
+    use MirrorFormula::{EndOffsets, LastPolled};
+    !matches!(formula, Formula::Mirror(LastPolled | EndOffsets))
 }

@@ -96,7 +96,7 @@ fn the_backlog_is_that_of_all_twelve_partitions() {
             .out
             .contains("no progress")
     );
-    assert!(lab.read("run/lag.svg").contains("true backlog of mm"));
+    assert!(lab.read("run/lag.svg").contains("reported lag of mm"));
     // No partition ends after the total, which is the first row.
     let out = run(&format!(
         "{command} --set share-group.workers.max.poll.records=100"

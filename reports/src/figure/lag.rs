@@ -10,6 +10,7 @@ use super::replay;
 use super::scale::Scale;
 use crate::human::ms;
 use crate::run_log::{Details, LagPoint, LagSeries, RunDetails};
+use crate::wording::is_main;
 
 /// The maximum number of single partitions whose backlog is drawn.
 const PARTITIONS_MAX: usize = 4;
@@ -56,8 +57,12 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
     let backlog = backlog.map(|it| (ms(it.0), Some(it.1 as f64)));
     let backlog = Series::line("backlog", BEHIND, steps(backlog, end)).wide();
     // The recommended formula has the solid line, so it is drawn below the others.
-    let formulas = reader.formulas.iter().map(|it| &it.0);
-    let formulas = formulas.sorted_by_key(|it| !it.is_recommended());
+    let formulas = reader
+        .formulas
+        .iter()
+        .map(|it| &it.0)
+        .filter(|it| is_main(it));
+    let formulas = formulas.sorted_by_key(|it| (!it.is_recommended(), !it.is_own()));
     let lines = |value: fn(&LagPoint) -> Option<f64>| {
         let styled = formulas.clone().zip(STYLES.into_iter().cycle());
         styled.filter_map(move |(formula, style)| {

@@ -81,9 +81,9 @@ fn widened((low, high): Band, &(_, y): &(f64, f64)) -> Band {
     (low.min(y), high.max(y))
 }
 
-/// Whether two bands differ by at most half of the narrower one's height.
+/// Whether two bands differ by less than the narrower one's height.
 fn is_alike(a: Band, b: Band) -> bool {
-    (a.0 - b.0).abs().max((a.1 - b.1).abs()) <= (a.1 - a.0).min(b.1 - b.0) / 2.0
+    (a.0 - b.0).abs().max((a.1 - b.1).abs()) < (a.1 - a.0).min(b.1 - b.0)
 }
 
 /// Returns x, and the band that the line covers both before and after each point. So a rise or fall keeps its time.

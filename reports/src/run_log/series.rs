@@ -127,7 +127,7 @@ impl Series {
                 .formulas
                 .entry(sample.formula.name().to_owned())
                 .or_insert_with(|| Downsampler::new(self.points_max));
-            let error = reported.map(|reported| (reported - backlog) as f64);
+            let error = sample.error().map(|it| it as f64);
             points.push([Some(backlog as f64), error, error.map(|it| -it)], || {
                 LagPoint {
                     at_ns,

@@ -32,7 +32,7 @@ fn many_seeds_read_as_recorded() {
 fn a_scenario_about_lags_begins_with_lags() {
     for (name, formula) in [("kafka-14112", "corrected-14112"), ("kip-1226", "kip-1226")] {
         let text = text(name);
-        let answer = format!("recommended formula {formula}");
+        let answer = format!("recommended formula is {formula}");
         assert_has(text.lines().nth(2).unwrap(), &[&answer]);
         assert!(!text.contains("Isr") && !text.contains('%'), "{text}");
     }
@@ -42,6 +42,6 @@ fn a_scenario_about_lags_begins_with_lags() {
 fn a_scenario_about_timestamps_begins_with_its_records() {
     let (text, units) = (text("kafka-3026"), text("timestamps-units"));
     assert_has(text.lines().nth(2).unwrap(), &["CreateTime with no limit"]);
-    assert_has(&text, &["limited fast-2 30 s ahead 0 60 0"]);
+    assert_has(&text, &["create-time fast-2 30 s ahead 0 60 0"]);
     assert_has(&units, &["50.7 million years ahead", "(nanoseconds?)"]);
 }

@@ -164,7 +164,7 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
 
 #[test]
 fn the_lags_equal_their_table() {
-    for (name, formulas) in [("kafka-14112", 5), ("kip-1226", 2)] {
+    for (name, formulas) in [("kafka-14112", 3), ("kip-1226", 2)] {
         let report = run(&library(name));
         let table = report.rows("lag.csv");
         let [lags, errors] = &panels(&report, "lag")[0].rows[..] else {
@@ -189,10 +189,16 @@ fn the_timestamps_equal_their_table() {
     let report = run(&library("kafka-3026"));
     let (panels, table) = (panels(&report, "timestamps"), report.rows("timestamps.csv"));
     for (panel, topic, name, outcome, column) in [
-        (1, "limited", "stored", "appended", "stored_ms"),
-        (1, "limited", "rejected, as sent", "rejected", "sent_ms"),
-        (2, "stamped", "stored", "appended", "stored_ms"),
-        (2, "stamped", "overwritten, as sent", "appended", "sent_ms"),
+        (1, "create-time", "stored", "appended", "stored_ms"),
+        (1, "create-time", "rejected, as sent", "rejected", "sent_ms"),
+        (2, "log-append-time", "stored", "appended", "stored_ms"),
+        (
+            2,
+            "log-append-time",
+            "overwritten, as sent",
+            "appended",
+            "sent_ms",
+        ),
     ] {
         let row = &panels[panel].rows[0];
         let records = select(&table, &[("topic", topic), ("outcome", outcome)]);

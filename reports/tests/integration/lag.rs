@@ -105,10 +105,9 @@ fn the_table_says_which_lags_reach_zero() {
     let end = |formula| judged(&document, formula)[2].clone();
     assert_eq!(
         ["corrected-14112", "proposed-14112"].map(end),
-        ["yes", "no: 1"]
+        ["yes", "stays at 1"]
     );
-    let stuck: u32 = end("last-polled").replace("no: ", "").parse().unwrap();
-    assert!(stuck > 1);
+    assert!(!document.text().contains("last-polled") && document.page().contains("last-polled"));
 }
 
 #[test]
@@ -117,7 +116,7 @@ fn a_silent_mirror_is_a_warning_and_its_formulas_stay_in_the_table() {
     let parts = [
         "backlog of 200",
         "mirror copy jobs-0 200 200 10 0 no progress since",
-        "corrected-14112 end_offset - lro - 1 no lag reported not tested not tested",
+        "corrected-14112 end_offset - lro - 1 no value not tested not tested",
     ];
     assert_reads(&document, Mark::Warning, &parts);
 }
@@ -430,12 +429,15 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     let text = format!("timer.phases = 'fixed'\n{text}");
     let document = replay_under(&text, &["kafka-4.4"], 1);
     assert_reads(&document, Mark::Ok, &[]);
-    assert_eq!(judged(&document, "corrected-14112")[1], "yes");
+    assert_eq!(judged(&document, "corrected-14112")[1], "never rose");
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";
     let document = replay_under(&text, &["kafka-4.4"], 1);
     assert_reads(&document, Mark::Warning, &["duplicated records: 20"]);
-    assert_eq!(judged(&document, "corrected-14112")[1], "rose with backlog");
-    assert_eq!(judged(&document, "flushed")[1], "yes");
+    assert_eq!(
+        judged(&document, "corrected-14112")[1],
+        "rose, as did the backlog"
+    );
+    assert_eq!(judged(&document, "flushed")[1], "never rose");
 }
 
 #[test]

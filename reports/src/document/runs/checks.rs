@@ -167,13 +167,15 @@ pub(crate) fn tally(
         grouped(untested).into_iter().map(describe).join(", ")
     };
     let latest = Profile::latest(None, None);
-    let has_latest = results.plan.profiles.contains(&latest);
+    let profiles = &results.plan.profiles;
+    let compares_old_profiles = profiles.len() > 1 && !profiles.contains(&latest);
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
         (!excused.is_empty()).then(|| format!("Did not hold: {excused}.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
         (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
-        (is_example && !has_latest).then(|| format!("Also try --profile {}.", latest.name())),
+        (is_example && compares_old_profiles)
+            .then(|| format!("Also try --profile {}.", latest.name())),
         results.model_violation().map(|(profile, violation)| {
             format!("Under {profile}, the run repeats the model's, in which {violation}.")
         }),

@@ -5,13 +5,14 @@ use std::cmp::Reverse;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, QuietRises, TaskState};
 use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
-use isrlab_sim::protocol::formula::{Formula, ReaderKind};
+use isrlab_sim::protocol::formula::{Formula, MirrorFormula, ReaderKind};
 use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReaderSummary};
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Cell};
 use crate::human::{self, count, ms};
 use crate::run_log::{Details, RunDetails};
+use crate::wording::is_main;
 
 /// From 1 s on it rounds to 100 ms, because samples and predictions are not exact to the millisecond.
 fn time(at: SimTime) -> String {
@@ -107,7 +108,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         "growth per s",
         "done per s",
         "outlook",
-        "start offset",
+        "stored start offset",
         "reported lag",
     ];
     let mut blocks = details.table(titles, |run| {
@@ -145,7 +146,7 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     blocks.extend(details.notes(|run| match run.end_of_load().lag.groups.refused {
         0 => vec![],
         records => vec![format!(
-            "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms) or were lost",
+            "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), or a failover or an offset reset had dropped them",
             human::counted(records, "record")
         )],
     }));
@@ -160,7 +161,7 @@ fn formulas(run: &RunDetails, kind: ReaderKind) -> Vec<(&Formula, LagCounts)> {
     all.map(|(it, _)| (it, lag.formula(it.name()))).collect()
 }
 
-/// Returns a clause for each kind of reader. It compares the recommended formula with the user's own, or else with the
+/// Returns clauses for each kind of reader. They compare the recommended formula with the user's own, or else with the
 /// one that it improves.
 pub(crate) fn answer(details: &Details) -> Vec<String> {
     let of_kind = |run: &RunDetails, kind| {
@@ -173,16 +174,31 @@ pub(crate) fn answer(details: &Details) -> Vec<String> {
         let readers = run.end_of_load().lag.readers.values();
         let peaks = readers.filter(|it| it.kind == kind);
         let peak = peaks.map(|it| it.backlog.records_max).max()?;
-        let mut clauses = chain!([recommended], others).map(|(it, counts)| judged(it, counts));
-        Some(format!(
-            "with a backlog of up to {}, the recommended formula {}",
-            human::counted(peak, "record"),
-            clauses.join("; ")
-        ))
+        let (best, counts) = recommended;
+        let first = [
+            format!(
+                "the recommended formula is {}: {}",
+                best.name(),
+                best.text()
+            ),
+            format!(
+                "with a backlog of up to {}, {} {}",
+                human::counted(peak, "record"),
+                best.name(),
+                judged(counts)
+            ),
+        ];
+        let others = others
+            .into_iter()
+            .map(|(it, counts)| format!("the formula {} {}", it.name(), judged(counts)));
+        Some(chain!(first, others).collect_vec())
     };
     let merged = details.merged(|run| {
         let kinds = ReaderKind::ALL.into_iter();
-        kinds.filter_map(|kind| of_kind(run, kind)).collect()
+        kinds
+            .filter_map(|kind| of_kind(run, kind))
+            .flatten()
+            .collect()
     });
     let clauses = merged
         .into_iter()
@@ -193,11 +209,10 @@ pub(crate) fn answer(details: &Details) -> Vec<String> {
     clauses.collect()
 }
 
-/// Returns a clause such as `flushed is off by up to 1,601 and does not reach 0`.
-fn judged(formula: &Formula, counts: &LagCounts) -> String {
-    let name = formula.name();
+/// Returns a phrase such as `is off by up to 1,601 and does not reach 0`.
+fn judged(counts: &LagCounts) -> String {
     if counts.max.is_none() {
-        return format!("{name} reports no lag");
+        return "never has a value".into();
     }
     let error = match counts.below_max.max(counts.above_max) {
         0 => "is exact".to_owned(),
@@ -209,13 +224,13 @@ fn judged(formula: &Formula, counts: &LagCounts) -> String {
         Drained::Zero => Some("reaches 0".to_owned()),
         Drained::Unknown | Drained::Stays(_) => Some("does not reach 0".to_owned()),
     };
-    format!("{name} {}", human::listed(chain!([error], rise, end)))
+    human::listed(chain!([error], rise, end))
 }
 
 /// Formats the range of the errors, such as `-2 to +96`.
 fn errors(counts: &LagCounts) -> String {
     match (counts.below_max, counts.above_max) {
-        _ if counts.max.is_none() => "no lag reported".into(),
+        _ if counts.max.is_none() => "no value".into(),
         (0, 0) => "0".into(),
         (below, 0) => format!("down to -{}", count(below)),
         (0, above) => format!("up to +{}", count(above)),
@@ -226,8 +241,8 @@ fn errors(counts: &LagCounts) -> String {
 fn monotone(rises: QuietRises) -> &'static str {
     match rises {
         QuietRises { compared: 0, .. } => "not tested",
-        QuietRises { count: 0, .. } => "yes",
-        QuietRises { alone: 0, .. } => "rose with backlog",
+        QuietRises { count: 0, .. } => "never rose",
+        QuietRises { alone: 0, .. } => "rose, as did the backlog",
         _ => "rose alone",
     }
 }
@@ -236,21 +251,38 @@ fn reaches_zero(drained: Drained) -> String {
     match drained {
         Drained::NotTested => "not tested".into(),
         Drained::Zero => "yes".into(),
-        Drained::Unknown => "no: unknown".into(),
-        Drained::Stays(lag) => format!("no: {}", count(lag)),
+        Drained::Unknown => "stays unknown".into(),
+        Drained::Stays(lag) => format!("stays at {}", count(lag)),
     }
+}
+
+fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
+    let text = match formula {
+        Formula::Mirror(MirrorFormula::Flushed) => formula.text().replace("lro", "flushed lro"),
+        _ => formula.text().to_owned(),
+    };
+    [
+        Cell {
+            subtext: formula.about().into(),
+            ..formula.name().into()
+        },
+        text.into(),
+        errors(counts).into(),
+        monotone(counts.rises).into(),
+        reaches_zero(counts.drained).into(),
+    ]
 }
 
 /// Defines the inputs of the formulas.
 fn inputs(kind: ReaderKind) -> &'static str {
     match kind {
         ReaderKind::Mirror => {
-            "lro is the last replicated offset; flushed reads it from Connect's offset store. end_offset comes \
-             with each poll; last-polled uses the end of the polled records, and end-offsets (KIP-971) a timer."
+            "end_offset follows the last committed record, and lro is the last replicated offset. The lag of \
+             corrected-14112 and of your own formula is unknown if lro >= end_offset or the offsets start again."
         }
         ReaderKind::ShareGroup => {
-            "Every record below start_offset is finished. delivery_complete_count counts the finished records \
-             from there on. Both are as the share coordinator has stored them."
+            "end_offset follows the last committed record. Every record below start_offset is finished, and \
+             delivery_complete_count counts the later finished ones. The share coordinator stores these two."
         }
     }
 }
@@ -260,27 +292,25 @@ pub(crate) fn comparison(details: &Details) -> Vec<Block> {
     let titles = ["formula", "lag", "error", "monotone", "reaches 0"];
     let mut blocks = Vec::new();
     for kind in ReaderKind::ALL {
-        let table = details.table(titles, |run| {
-            let rows = formulas(run, kind).into_iter().map(|(formula, counts)| {
-                [
-                    Cell {
-                        subtext: formula.about().into(),
-                        ..formula.name().into()
-                    },
-                    formula.text().into(),
-                    errors(&counts).into(),
-                    monotone(counts.rises).into(),
-                    reaches_zero(counts.drained).into(),
-                ]
-            });
-            rows.collect()
-        });
-        if !table[0].is_empty() {
-            blocks.extend(chain!(table, [Block::note(inputs(kind))]));
+        let table = |wants_main| {
+            details.table(titles, |run| {
+                let all = formulas(run, kind).into_iter();
+                let wanted = all.filter(|it| is_main(it.0) == wants_main);
+                wanted
+                    .map(|(it, counts)| formula_row(it, &counts))
+                    .collect()
+            })
+        };
+        let main = table(true);
+        if !main[0].is_empty() {
+            blocks.extend(main);
+            blocks.push(Block::collapsed("Other proposals", table(false)));
+            blocks.push(Block::note(inputs(kind)));
         }
     }
     if !blocks.is_empty() {
         blocks.push(Block::Note([BACKLOG, ERROR, MONOTONE].join(" ")));
+        blocks.push(Block::note("Even a right formula has errors of both signs, because the backlog changes between two reports."));
     }
     blocks
 }

@@ -119,8 +119,29 @@ fn simulated(
         reproduce(results, &same_bytes()),
     ]);
     let answers = [lag::answer(details), timestamps::answer(details)].concat();
-    let verdict = headline::verdict(grid, answers);
-    document(results, scope(grid), verdict, sections, folder)
+    if !is_brief || answers.is_empty() {
+        let verdict = headline::verdict(grid, &answers);
+        return document(results, scope(grid), verdict, sections, folder);
+    }
+    let summary = plan.scenario.file().summary().lines().map(Block::note);
+    sections.insert(
+        0,
+        Section::new("question", "Question", summary).titled(false),
+    );
+    let main_files = folder.map(|folder| {
+        let stems = ["lag.", "timestamps.", "report."];
+        let all = folder.manifest.files.iter();
+        let mut main = all.filter(|file| stems.iter().any(|it| file.starts_with(it)));
+        files(folder, &format!("{} and more", main.join(", ")))
+    });
+    sections.extend(main_files);
+    let verdict = headline::from_answers(grid, answers);
+    document(results, scope(grid), verdict, sections, None)
+}
+
+fn files(folder: &Folder, names: &str) -> Section {
+    let path = folder.path().display();
+    Section::new("", "", [Block::Note(format!("Files in {path}: {names}"))])
 }
 
 /// Adds the sections about the details of one seed, and puts the most relevant first.
@@ -136,7 +157,11 @@ fn arranged(
     let backlog = Section::new("backlog", "Backlog", lag::backlogs(details));
     let comparisons = non_empty([
         Section::new("lag", "Reported lag", lag::comparison(details)),
-        Section::new("timestamps", "Timestamps", timestamps::blocks(details)),
+        Section::new(
+            "timestamps",
+            "Timestamps",
+            timestamps::blocks(details, plan.seeds.count > 1),
+        ),
     ]);
     let cluster = non_empty([
         Section::new(
@@ -178,11 +203,7 @@ fn document(
     folder: Option<&Folder>,
 ) -> Document {
     let plan = &results.plan;
-    sections.extend(folder.map(|folder| {
-        let path = folder.path().display();
-        let files = folder.manifest.files.join(", ");
-        Section::new("", "", [Block::Note(format!("Files in {path}: {files}"))])
-    }));
+    sections.extend(folder.map(|it| files(it, &it.manifest.files.join(", "))));
     let findings = checks::findings(results)
         .into_iter()
         .map(|(finding, totals)| {
