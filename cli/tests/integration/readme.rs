@@ -156,6 +156,11 @@ fn the_findings_on_lags_work() {
             &format!("docs/findings/{name}.svg"),
         );
     }
+}
+
+#[test]
+fn the_findings_on_timestamps_work() {
+    let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/timestamps.md");
     reader.assert_drew(
         "isrlab-out/kafka-3026/timestamps.svg",

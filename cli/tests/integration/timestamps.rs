@@ -28,8 +28,8 @@ fn the_table_has_the_time_of_each_wrapper() {
         let newest = &batch[2];
         let expected = match (&*newest["topic"], &*newest["outcome"]) {
             (_, "rejected") => "",
-            ("before", _) => &newest["sent_ms"],
-            ("limited", _) => "-1",
+            ("no-check", _) => &newest["sent_ms"],
+            ("create-time", _) => "-1",
             _ => &newest["broker_clock_ms"],
         };
         assert!(
@@ -42,7 +42,7 @@ fn the_table_has_the_time_of_each_wrapper() {
 #[test]
 fn the_answer_follows_the_limit() {
     let got = lab().run_line(
-        "isrlab replay kafka-3026 --set topic.limited.max.message.time.difference.ms=14s",
+        "isrlab replay kafka-3026 --set topic.create-time.max.message.time.difference.ms=14s",
     );
     got.out_has("CreateTime with a limit of 14 s rejected 60 of 135 records");
 }

@@ -25,8 +25,10 @@ pub(super) fn summarize(results: &mut Results) {
         .into_iter()
         .chain(violated(LogAppendTimeMonotonic))
         .join(", or ");
-    let rejects = proves(CreateTime, &[RejectedLeavesLog, ValidIsAccepted])
-        && holds(CreateTimeWithinLimits).is_some();
+    let rejects = proves(
+        CreateTime,
+        &[WholeBatch, RejectedLeavesLog, ValidIsAccepted],
+    ) && holds(CreateTimeWithinLimits).is_some();
     let summary = [
         proves(CreateTime, &[RecordTime]).then(|| "CreateTime keeps the producer's timestamp.".to_owned()),
         rejects.then(|| "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.".to_owned()),
@@ -46,7 +48,13 @@ pub(super) fn summarize(results: &mut Results) {
         })
         .collect_vec();
     results.define("Conditions", conditions);
-    results.secondary = &["whole-batch-or-nothing", "index-lookup", "binary-search"];
+    results.secondary = &[
+        "valid-is-accepted",
+        "whole-batch-or-nothing",
+        "record-time",
+        "index-lookup",
+        "binary-search",
+    ];
     set_summary(results, summary.into_iter().flatten().collect());
 }
 

@@ -20,6 +20,9 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         .runs
         .iter()
         .flat_map(|run| &run.log.series.timestamps);
+    let has_undated = series
+        .clone()
+        .any(|it| it.1.points.iter().any(|it| it.sent_ms.is_none()));
     let all = series.clone().flat_map(|it| it.1.points.iter());
     let (low, high) = extent(
         all.flat_map(|it| [it.sent_ms, it.stored_ms])
@@ -43,7 +46,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         .iter()
         .filter(|it| it.timestamps.is_some());
     let texts = ("timestamps", "sent and stored timestamps");
-    let figure = replay::figure(
+    let mut figure = replay::figure(
         details,
         texts,
         names.collect(),
@@ -106,6 +109,10 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             ))
         },
     )?;
+    if has_undated {
+        let note = "Missing timestamps (−1) are not drawn.";
+        figure.caption.push(note.into());
+    }
     Some(Figure {
         x_title: "true time of arrival at the leader".into(),
         ..figure

@@ -25,27 +25,30 @@ const UNITS: [(&str, f64); 3] = [
 
 /// Returns a clause for each policy, which says what it did to the records of its topics.
 pub(crate) fn answer(details: &Details) -> Vec<String> {
-    let clauses = details.merged(|run| {
-        let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
-        let topics = topics
-            .filter(|(_, stats)| has_records(stats))
-            .filter_map(|(topic, stats)| {
-                Some((timestamp_policy(&topic.timestamps?), (&topic.name, stats)))
-            });
-        let clauses = grouped(topics).into_iter().map(|(policy, topics)| {
-            let mut total = TimestampStats::default();
-            topics.iter().for_each(|(_, stats)| total.add(stats));
-            let names = human::listed(topics.iter().map(|it| it.0));
-            format!("{policy} {} (in {names})", describe_effect(&total))
-        });
-        clauses.collect()
-    });
+    let clauses = details.merged(describe_policies);
     let clauses = clauses
         .into_iter()
         .map(|(clause, profiles)| match profiles.as_str() {
             "" => clause,
             _ => format!("{clause} under {profiles}"),
         });
+    clauses.collect()
+}
+
+fn describe_policies(run: &RunDetails) -> Vec<String> {
+    let topics = run.spec.topics.iter().zip(&run.summary.topic_timestamps);
+    let topics = topics
+        .filter(|(_, stats)| has_records(stats))
+        .filter_map(|(topic, stats)| {
+            Some((timestamp_policy(&topic.timestamps?), (&topic.name, stats)))
+        });
+    let clauses = grouped(topics).into_iter().map(|(policy, topics)| {
+        let mut total = TimestampStats::default();
+        topics.iter().for_each(|(_, stats)| total.add(stats));
+        let names = human::listed(topics.iter().map(|it| it.0));
+        let noun = if topics.len() == 1 { "topic" } else { "topics" };
+        format!("{noun} {names}: {policy} {}", describe_effect(&total))
+    });
     clauses.collect()
 }
 
@@ -73,7 +76,8 @@ fn describe_effect(stats: &TimestampStats) -> String {
     }
 }
 
-pub(crate) fn blocks(details: &Details) -> Vec<Block> {
+/// With several seeds the headline has no [`answer`], so the policies follow the table.
+pub(crate) fn blocks(details: &Details, has_several_seeds: bool) -> Vec<Block> {
     let titles = [
         "topic",
         "producer",
@@ -87,8 +91,11 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let mut blocks = details.table(titles, rows);
     if !blocks[0].is_empty() {
         blocks.push(Block::note(
-            "Sent time is the farthest from the leader's clock. Out of order: older than an earlier record.",
+            "Sent time: largest distance from the leader's clock. Out of order: older than an earlier record.",
         ));
+        if has_several_seeds {
+            blocks.extend(details.notes(describe_policies));
+        }
         blocks.extend(details.notes(describe_batches));
         blocks.extend(details.notes(describe_clocks));
         blocks.extend(details.notes(describe_retention));
@@ -96,7 +103,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     blocks
 }
 
-/// Returns a row for each producer. If not all of them fit, those with rejected records come first.
+/// Returns a row for each producer, by topic. If not all of them fit, those with rejected records come first.
 fn rows(run: &RunDetails) -> Vec<[Cell; 8]> {
     let all = run
         .spec
@@ -105,6 +112,7 @@ fn rows(run: &RunDetails) -> Vec<[Cell; 8]> {
         .zip(0..)
         .zip(&run.summary.producer_timestamps);
     let mut all = all.filter(|(_, stats)| has_records(stats)).collect_vec();
+    all.sort_by_key(|((producer, _), _)| producer.topic);
     if all.len() > ROWS_MAX {
         all.sort_by_key(|(_, stats)| Reverse(stats.records_rejected));
     }
@@ -149,7 +157,7 @@ fn describe_batches(run: &RunDetails) -> Vec<String> {
     let valid = run.summary.timestamps.records_rejected_valid;
     Vec::from_iter((valid > 0).then(|| {
         let valid = human::counted(valid, "valid record");
-        format!("one invalid timestamp rejects its whole batch, which cost {valid}")
+        format!("a batch is rejected as a whole, so the rejected ones include {valid}")
     }))
 }
 
