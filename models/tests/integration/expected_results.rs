@@ -23,7 +23,7 @@ const SMALL: [(&str, usize); 6] = [
 ];
 
 /// Checks with millions of states.
-const LARGE: [(&str, usize); 5] = [
+const LARGE: [(&str, usize); 7] = [
     ("replication", 20),
     ("replication --log-size 2", 20),
     (
@@ -32,6 +32,12 @@ const LARGE: [(&str, usize); 5] = [
     ),
     ("mirror-lag --all", 6 * (6 * 9 + 1)),
     ("share-lag --all", 6 * 8 * 10),
+    // The pairs of faults with a violation that neither fault has alone.
+    (
+        "mirror-lag --condition restart+source-recreated --condition gaps+source-recreated",
+        2 * 3 * 9,
+    ),
+    ("share-lag --condition fail-over+response-lost", 2 * 10),
 ];
 
 fn assert_as_expected(checks: &[(&str, usize)]) {

@@ -184,7 +184,6 @@ fn each_defect_has_a_counterexample() {
         let without = violated(&format!("share-lag kip-1226, {bound}"));
         with.difference(&without).cloned().collect::<BTreeSet<_>>()
     };
-    assert!(extra("bug-19859", "2 records, 1 log start move").contains("start-offset-never-back"));
     assert!(extra("bug-18494", "2 records, 1 fail-over").contains("no-record-lost"));
     assert!(extra("bug-19476", "2 records, 1 lost write").contains("acquired-until-expiry"));
     assert!(extra("broken-no-fencing", "2 records, 1 fail-over").contains("never-understated"));
@@ -199,4 +198,25 @@ fn more_writes_or_deliveries_give_more_states() {
     };
     assert!(states("") < states("--deliveries 3"));
     assert!(states("--deliveries 3") < states("--deliveries 3 --writes 3"));
+}
+
+#[test]
+fn only_kafka_19859_moves_the_start_offset_back_while_a_record_is_in_flight() {
+    use ShareAction::*;
+    let moves_back = |profile| {
+        let model = ShareLag::new(profile, ShareConstants::no_fault(3));
+        let acquired = (0..3).flat_map(|offset| [Produce, Acquire { offset }]);
+        let actions = acquired.chain([
+            MoveLogStart { offset: 2 },
+            Expire { offset: 0 },
+            Accept { offset: 2 },
+            WriteArrives,
+            WriteArrives,
+        ]);
+        let state = actions.fold(model.init_states().remove(0), |state, action| {
+            model.next_state(&state, action).unwrap()
+        });
+        !(model.property("start-offset-never-back").condition)(&model, &state)
+    };
+    assert!(moves_back(ShareProfile::StartOffsetMovesBack) && !moves_back(ShareProfile::Kip1226));
 }
