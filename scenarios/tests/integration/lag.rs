@@ -211,7 +211,7 @@ fn errors_list_the_accepted_values() {
             "mirror-lag",
             "holds = ",
             "at = '1s'\nof = 'mirror us by hand'\nholds = ",
-            "\"end-offsets\" or \"flushed\"",
+            "end-offsets, flushed",
         ),
         (
             "mirror-lag",

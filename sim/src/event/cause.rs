@@ -98,7 +98,7 @@ impl Cause {
             ),
             Cause::OwnFormula => (
                 "own-formula",
-                "Your formula for the lag broke a guarantee that the recommended formula keeps.",
+                "Your formula for the lag broke a guarantee, and did worse than the recommended formula.",
             ),
             Cause::Defect(defect) => (defect.name(), defect.description()),
             Cause::Unknown => (

@@ -48,7 +48,7 @@ pub struct LagSummary {
     pub own_violations: Vec<FormulaViolation>,
 }
 
-/// A report in which a formula of the user broke a guarantee that the recommended formula kept.
+/// A report in which a formula of the user broke a guarantee, and did worse than the recommended one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormulaViolation {
     /// Always a [`Formula::Own`].

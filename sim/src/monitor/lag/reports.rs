@@ -14,6 +14,8 @@ pub(super) struct Round<'a, 'b> {
     pub backlog: i64,
     /// The guarantees that the recommended formula has not kept.
     failed: PropertySet,
+    /// How far its lag was from the backlog, if it failed one.
+    distance: Option<u64>,
 }
 
 impl<'a, 'b> Round<'a, 'b> {
@@ -22,6 +24,7 @@ impl<'a, 'b> Round<'a, 'b> {
             judge,
             backlog,
             failed: PropertySet::default(),
+            distance: None,
         }
     }
 }
@@ -84,7 +87,8 @@ impl Reports {
     }
 
     /// As [`Judge::check`]. The guarantees of a run describe the recommended formula, so the others
-    /// report only their violations. An own formula is excused only if the recommended one fails too.
+    /// report only their violations. An own formula is excused only if the recommended one fails too,
+    /// and is at least as far from the backlog.
     pub(super) fn check(
         &mut self,
         property: Property,
@@ -92,13 +96,16 @@ impl Reports {
         excuse: Option<&'static str>,
         round: &mut Round<'_, '_>,
     ) {
+        let distance = self.lag.map(|lag| lag.abs_diff(round.backlog));
         if self.formula.is_recommended() {
             round.judge.check(property, holds, excuse);
             if !holds {
                 round.failed.insert(property);
+                round.distance = distance;
             }
         } else if self.formula.is_own() {
-            if !holds && !round.failed.contains(property) {
+            let is_excused = round.failed.contains(property) && distance <= round.distance;
+            if !holds && !is_excused {
                 self.add_violation(property, round);
             }
         } else if !holds && excuse.is_none() {
