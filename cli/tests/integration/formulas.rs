@@ -78,8 +78,9 @@ fn a_violation_names_the_formula_and_the_guarantee() {
             "kip-1226",
             SHARE,
             "delivery_complete_count * 9000000000000000000",
-            "monotone",
+            "reaches-zero",
         ),
+        ("kip-1226", SHARE, "delivery_complete_count", "monotone"),
     ] {
         let lab = Lab::new();
         let got = lab
