@@ -208,8 +208,8 @@ fn only_kafka_19859_moves_the_start_offset_back_while_a_record_is_in_flight() {
         let acquired = (0..3).flat_map(|offset| [Produce, Acquire { offset }]);
         let actions = acquired.chain([
             MoveLogStart { offset: 2 },
-            Expire { offset: 0 },
             Accept { offset: 2 },
+            Expire { offset: 0 },
             WriteArrives,
             WriteArrives,
         ]);
