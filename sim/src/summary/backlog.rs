@@ -358,9 +358,9 @@ impl Backlog {
             || (c.min - a.max > GAIN_MIN
                 && self.is_overdue(c.last - a.first)
                 && slope > GROWTH_SHARE_MIN * self.throughput_per_s());
-        // Every backlog rises between two polls.
-        let spans_a_poll = c.last - a.first > self.cycle;
-        (has_direction && is_even && is_clear && spans_a_poll).then_some(slope)
+        // Every backlog rises between two polls. That is a trend only if the next poll is overdue.
+        let outlasts_poll = c.last - a.first > self.cycle || self.is_stuck();
+        (has_direction && is_even && is_clear && outlasts_poll).then_some(slope)
     }
 
     /// Predicts its future from the trend, and from how long records wait.
