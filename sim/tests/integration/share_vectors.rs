@@ -361,9 +361,11 @@ fn compare(sequence: &Sequence) -> (usize, Option<&'static str>) {
     (equal, violation)
 }
 
-/// Returns the numbers of files, sequences and equal operations, and how often Kafka violates each
-/// invariant.
-fn run_folder(folder: &Path) -> ((usize, usize, usize), Vec<(&'static str, usize)>) {
+/// The numbers of files, sequences and equal operations.
+type Counts = (usize, usize, usize);
+
+/// Returns what was compared, and how often Kafka violates each invariant.
+fn run_folder(folder: &Path) -> (Counts, Vec<(&'static str, usize)>) {
     let (mut sequences, mut ops, mut violations) = (0, 0, BTreeMap::new());
     let files = vectors::for_each(folder, |_, sequence| {
         let (equal, violation) = compare(&sequence);

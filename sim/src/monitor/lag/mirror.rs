@@ -241,7 +241,7 @@ impl MirrorRecord {
             let excuse = wrong_lro
                 .or(has_setback.then_some("not promised for a mirror across a restart"))
                 .or((!sees_end).then_some("not promised by the formula last-polled"));
-            reports.check(LagMonotone, rise == 0, excuse, round);
+            reports.check_rise(rise, excuse, round);
         }
         if let Some(lag) = lag.filter(|_| sees_end) {
             let holds = !self.backlog.is_understated(LagReport { lag, end });

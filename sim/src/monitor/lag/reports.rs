@@ -2,8 +2,8 @@
 
 use super::Judge;
 use crate::event::{Cause, Drained, Evaluation, QuietRises};
+use crate::properties::Property;
 use crate::properties::lag::LagReport;
-use crate::properties::{Property, PropertySet};
 use crate::protocol::formula::{Formula, LagInputs};
 use crate::summary::FormulaViolation;
 
@@ -12,10 +12,8 @@ pub(super) struct Round<'a, 'b> {
     judge: &'a mut Judge<'b>,
     /// The backlog below that end offset.
     pub backlog: i64,
-    /// The guarantees that the recommended formula has not kept.
-    failed: PropertySet,
-    /// How far its lag was from the backlog, if it failed one.
-    distance: Option<u64>,
+    /// The guarantees that the recommended formula has not kept, and by how many records.
+    failed: Vec<(Property, Option<u64>)>,
 }
 
 impl<'a, 'b> Round<'a, 'b> {
@@ -23,8 +21,7 @@ impl<'a, 'b> Round<'a, 'b> {
         Round {
             judge,
             backlog,
-            failed: PropertySet::default(),
-            distance: None,
+            failed: Vec::new(),
         }
     }
 }
@@ -86,9 +83,7 @@ impl Reports {
         self.formula.is_own() || self.formula.is_recommended()
     }
 
-    /// As [`Judge::check`]. The guarantees of a run describe the recommended formula, so the others
-    /// report only their violations. An own formula is excused only if the recommended one fails too,
-    /// and is at least as far from the backlog.
+    /// Checks a guarantee about the lag's value. A failure is as large as the distance from the backlog.
     pub(super) fn check(
         &mut self,
         property: Property,
@@ -97,14 +92,41 @@ impl Reports {
         round: &mut Round<'_, '_>,
     ) {
         let distance = self.lag.map(|lag| lag.abs_diff(round.backlog));
+        self.judge(property, holds, distance, excuse, round);
+    }
+
+    /// Checks that the lag is monotone. A failure is as large as the rise.
+    pub(super) fn check_rise(
+        &mut self,
+        rise: i64,
+        excuse: Option<&'static str>,
+        round: &mut Round<'_, '_>,
+    ) {
+        let size = Some(rise.unsigned_abs());
+        self.judge(Property::LagMonotone, rise == 0, size, excuse, round);
+    }
+
+    /// As [`Judge::check`]. The guarantees of a run describe the recommended formula, so the others
+    /// report only their violations. An own formula is excused only if the recommended one fails too,
+    /// and by at least `size` records.
+    fn judge(
+        &mut self,
+        property: Property,
+        holds: bool,
+        size: Option<u64>,
+        excuse: Option<&'static str>,
+        round: &mut Round<'_, '_>,
+    ) {
         if self.formula.is_recommended() {
             round.judge.check(property, holds, excuse);
             if !holds {
-                round.failed.insert(property);
-                round.distance = distance;
+                round.failed.push((property, size));
             }
         } else if self.formula.is_own() {
-            let is_excused = round.failed.contains(property) && distance <= round.distance;
+            let is_excused = round
+                .failed
+                .iter()
+                .any(|it| it.0 == property && size <= it.1);
             if !holds && !is_excused {
                 self.add_violation(property, round);
             }

@@ -242,6 +242,9 @@ impl ShareRecord {
             if !reports.promises_all() {
                 continue;
             }
+            if let Some(rise) = rise {
+                reports.check_rise(rise, defect.or(self.excuses.of(LagMonotone)), &mut round);
+            }
             let mut check = |property, holds| {
                 reports.check(
                     property,
@@ -252,9 +255,6 @@ impl ShareRecord {
             };
             check(LagNeverNegative, lag >= 0);
             check(LagNeverUnderstated, lag >= backlog - pending);
-            if let Some(rise) = rise {
-                check(LagMonotone, rise == 0);
-            }
             if is_drained {
                 check(LagReachesZero, lag == 0);
             }
