@@ -183,10 +183,10 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     for profile in profiles {
         // The table has the results of the profiles that the user has not asked for.
         if profile == recommended || is_own(profile) || !results.expects_documented {
-            lines.extend(monotonicity(profile, &searches(results, profile)));
-            let mut with_faults = searches(results, profile);
-            with_faults.retain(|it| it.when != NO_FAULTS);
-            lines.extend(errors(profile, &with_faults));
+            let mut searches = searches(results, profile);
+            lines.extend(monotonicity(profile, &searches));
+            searches.retain(|it| it.when != NO_FAULTS);
+            lines.extend(errors(profile, &searches));
         }
     }
     lines

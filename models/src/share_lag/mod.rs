@@ -35,22 +35,37 @@ pub(crate) static CHECK: Check = Check {
         Parameter::names(
             "profile",
             || ShareProfile::ALL.map(ShareProfile::name).to_vec(),
-            "Check only this profile; repeatable. The defaults are the formulas end-minus-start and \
-             kip-1226, on Kafka 4.4. The others vary kip-1226: bug-* add a fixed bug of Kafka, and \
-             broken-* are deliberately wrong",
+            "Check only this profile; repeatable. The defaults are the formulas \
+             end-minus-start and kip-1226, on Kafka 4.4. The others vary kip-1226: \
+             bug-* add a fixed bug of Kafka, and broken-* are deliberately wrong",
         )
         .covering(ShareProfile::covering),
-lag::rule_parameter("Also check your own formula, such as 'end_offset - start_offset'; repeatable"),
-lag::SET,
-lag::condition_parameter::<ShareLag>(),
+        lag::rule_parameter(
+            "Also check your own formula, such as 'end_offset - start_offset'; repeatable",
+        ),
+        lag::SET,
+        lag::condition_parameter::<ShareLag>(),
         Parameter::flag("all", "Check every profile").keeps_survey(),
         Parameter::number("records", 2, "Number of records produced"),
-Parameter::number("writes", ShareConstants::WRITES, "Maximum writes in flight to the share coordinator"),
-Parameter::number("deliveries", ShareConstants::DELIVERIES as u32, "Maximum deliveries of a record (group.share.delivery.count.limit)"),
+        Parameter::number(
+            "writes",
+            ShareConstants::WRITES,
+            "Maximum writes in flight to the share coordinator",
+        ),
+        Parameter::number(
+            "deliveries",
+            ShareConstants::DELIVERIES as u32,
+            "Maximum deliveries of a record (group.share.delivery.count.limit)",
+        ),
     ],
     models: Models::Listed(lag::state_spaces::<ShareLag>),
     summarize: |results| {
-        results.secondary = &["start-offset-never-back","no-record-lost","acquired-until-expiry","count-never-falls"];
+        results.secondary = &[
+            "start-offset-never-back",
+            "no-record-lost",
+            "acquired-until-expiry",
+            "count-never-falls",
+        ];
         lag::summarize::<ShareLag>(results);
     },
 };

@@ -193,20 +193,13 @@ pub(crate) fn answer(details: &Details) -> Vec<String> {
             .map(|(it, counts)| format!("the formula {} {}", it.name(), judged(counts)));
         Some(chain!(first, others).collect_vec())
     };
-    let merged = details.merged(|run| {
+    details.clauses(|run| {
         let kinds = ReaderKind::ALL.into_iter();
         kinds
             .filter_map(|kind| of_kind(run, kind))
             .flatten()
             .collect()
-    });
-    let clauses = merged
-        .into_iter()
-        .map(|(clause, profiles)| match profiles.as_str() {
-            "" => clause,
-            _ => format!("under {profiles}, {clause}"),
-        });
-    clauses.collect()
+    })
 }
 
 /// Returns a phrase such as `is off by up to 1,601 and does not reach 0`.

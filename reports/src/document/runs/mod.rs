@@ -487,6 +487,16 @@ impl Details {
         chain!([table.build()], note.map(Block::Note)).collect()
     }
 
+    /// Returns the clauses of all runs. One that only some runs have begins with their profiles.
+    fn clauses(&self, of_run: impl Fn(&RunDetails) -> Vec<String>) -> Vec<String> {
+        let merged = self.merged(of_run).into_iter();
+        let clauses = merged.map(|(clause, profiles)| match profiles.as_str() {
+            "" => clause,
+            _ => format!("under {profiles}, {clause}"),
+        });
+        clauses.collect()
+    }
+
     /// Returns a note for each clause, with the profiles that have it.
     fn notes(&self, clauses: impl Fn(&RunDetails) -> Vec<String>) -> Vec<Block> {
         let notes =

@@ -25,14 +25,7 @@ const UNITS: [(&str, f64); 3] = [
 
 /// Returns a clause for each policy, which says what it did to the records of its topics.
 pub(crate) fn answer(details: &Details) -> Vec<String> {
-    let clauses = details.merged(describe_policies);
-    let clauses = clauses
-        .into_iter()
-        .map(|(clause, profiles)| match profiles.as_str() {
-            "" => clause,
-            _ => format!("{clause} under {profiles}"),
-        });
-    clauses.collect()
+    details.clauses(describe_policies)
 }
 
 fn describe_policies(run: &RunDetails) -> Vec<String> {

@@ -25,22 +25,6 @@ impl SourceTask {
         }
     }
 
-    /// Returns a task with the given state. For models. `in_flight` is as in
-    /// [`Self::in_flight_records`].
-    pub fn restored(
-        position: Offset,
-        committable: Option<Offset>,
-        in_flight: impl IntoIterator<Item = (Offset, bool)>,
-    ) -> SourceTask {
-        let mut task = SourceTask {
-            position,
-            in_flight: in_flight.into_iter().collect(),
-            committable,
-        };
-        task.advance_committable();
-        task
-    }
-
     /// The next offset to be polled.
     pub fn position(&self) -> Offset {
         self.position
@@ -152,8 +136,11 @@ mod tests {
     }
 
     #[test]
-    fn a_restored_task_can_commit_its_acknowledged_prefix() {
-        let task = SourceTask::restored(6, None, [(3, true), (4, false), (5, true)]);
+    fn a_task_can_commit_its_acknowledged_prefix() {
+        let mut task = SourceTask::start(None, 3);
+        task.polled([3, 4, 5], 6);
+        task.acknowledged(5);
+        task.acknowledged(3);
         assert_eq!((task.position(), task.committable()), (6, Some(3)));
         assert!(task.in_flight_records().eq([(4, false), (5, true)]));
     }
