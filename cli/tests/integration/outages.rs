@@ -216,6 +216,15 @@ fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
 }
 
 #[test]
+fn a_missed_period_counts_for_the_percentiles_that_it_would_reach() {
+    // The leader is down for 60 s of 150 s, so 40 % of an even load would wait, 12 s in the mean.
+    for (statistic, code) in [("p50", 0), ("p90", 3), ("p99", 3), ("mean", 3)] {
+        let scenario = text("missed-latency").replace("_max_", &format!("_{statistic}_"));
+        replay(&scenario, "").code(code);
+    }
+}
+
+#[test]
 fn a_small_isr_that_commits_is_not_missed() {
     replay(&text("commits-under-min-isr"), "").code(0);
 }

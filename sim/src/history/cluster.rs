@@ -29,7 +29,7 @@ impl HistoryChecker {
                 } = &mut self.partitions[partition];
                 replicas.set_min_insync_replicas(value, written.spans());
             }
-            Change::FaultStarted { .. } => self.recovery.fault_started(),
+            Change::FaultStarted { .. } => self.recovery.fault_started(now),
             Change::FaultEnded { .. } => self.recovery.fault_ended(now),
             _ => {}
         }
@@ -90,9 +90,9 @@ impl HistoryChecker {
                 property,
                 evaluation,
             } => self.record(property, evaluation, partition),
-            Evidence::StoppedByFault { broker } => self.recovery.broker_stopped(broker),
+            Evidence::StoppedByFault { broker } => self.recovery.broker_stopped(now, broker),
             Evidence::LogsLoaded { broker } => self.recovery.broker_restarted(now, broker),
-            Evidence::DisturbanceBegan => self.recovery.fault_started(),
+            Evidence::DisturbanceBegan => self.recovery.fault_started(now),
             Evidence::DisturbanceEnded => self.recovery.fault_ended(now),
             Evidence::LeaderServes { replica, epoch } => {
                 self.lead(replica.partition, replica.broker, epoch)

@@ -49,7 +49,8 @@ pub struct Findings {
     pub recovery: Recovery,
     /// When the last fault ended. `None` without a fault, or while one is active.
     pub quiet_since: Option<SimTime>,
-    /// The time from the end of the last fault until all partitions stayed healthy. `None` without
+    /// The longest time from the end of a fault until all partitions stayed healthy, without the time
+    /// in which other faults were active. `None` without
     /// a fault, while one is active, or if a partition was unhealthy at the end.
     pub recovery_time: Option<SimDuration>,
     /// The totals of the cluster over time, for plots.

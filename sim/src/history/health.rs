@@ -40,10 +40,6 @@ pub struct Health {
     counted_until: SimTime,
     /// The number of partitions that are under-replicated, offline or under `min.insync.replicas`.
     pub unhealthy: u32,
-    /// Those that lack a leader or a replica. The others have wrong settings, which time does not heal.
-    failing: u32,
-    /// When all partitions last became healthy.
-    healed_at: SimTime,
     /// The number of partitions with a replica that is out of sync.
     out_of_sync: u32,
     /// When a replica was first missing from an ISR, or being added to one.
@@ -97,23 +93,11 @@ impl Health {
         update(&mut self.unhealthy, |status| {
             status.missing_replicas > 0 || status.is_offline || status.is_under_min_isr
         });
-        let before = self.failing;
-        update(&mut self.failing, |status| {
-            status.missing_replicas > 0 || status.is_offline
-        });
-        if before > 0 && self.failing == 0 {
-            self.healed_at = at;
-        }
     }
 
     pub(super) fn finish(&mut self, end: SimTime) {
         self.advance(end);
         self.time_to_sync = (self.out_of_sync == 0)
             .then(|| self.synced_at - self.first_out_of_sync.unwrap_or(self.synced_at));
-    }
-
-    /// Returns the time from `since` until all partitions stayed healthy; `None` if one is not.
-    pub(super) fn time_to_heal(&self, since: SimTime) -> Option<SimDuration> {
-        (self.failing == 0).then(|| self.healed_at.max(since) - since)
     }
 }

@@ -5,8 +5,10 @@
 //! A healthy partition must then commit the valid records that are offered.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use super::commits::Uncommitted;
+use super::outage::{Outage, Timeline};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Cause, Evaluation, PartitionIndex, Status};
 use crate::protocol::profile::Defect;
@@ -102,6 +104,10 @@ pub(super) struct RecoveryCheck {
     /// The `broker.id` of each broker that a fault stopped and that has not restarted.
     stopped: BTreeSet<i32>,
     last_fault_end: Option<SimTime>,
+    /// The periods between two faults.
+    between_faults: Vec<Range<SimTime>>,
+    /// The periods that have ended in which a partition was unhealthy.
+    unhealthy: Timeline,
     /// See [`super::Findings::reassignment_max`].
     pub reassignment_max: Option<SimDuration>,
 }
@@ -129,10 +135,15 @@ impl RecoveryCheck {
         {
             return;
         }
-        health.failing_since = health
-            .failing_since
-            .or(Some(at))
-            .filter(|_| status.is_failing());
+        if status.is_failing() {
+            health.failing_since.get_or_insert(at);
+        } else if let Some(from) = health.failing_since.take() {
+            self.unhealthy.add(Outage {
+                from,
+                until: at,
+                ..Outage::default()
+            });
+        }
         let is_reassigning = status.reassignment_backlog.is_some();
         if is_reassigning {
             health.reassigning_since.get_or_insert(at);
@@ -194,7 +205,13 @@ impl RecoveryCheck {
             .min()
     }
 
-    pub(crate) fn fault_started(&mut self) {
+    fn end_quiet_period(&mut self, at: SimTime) {
+        self.between_faults
+            .extend(self.quiet_since().map(|since| since..at));
+    }
+
+    pub(crate) fn fault_started(&mut self, at: SimTime) {
+        self.end_quiet_period(at);
         self.faults += 1;
     }
 
@@ -203,7 +220,8 @@ impl RecoveryCheck {
         self.last_fault_end = Some(at);
     }
 
-    pub(crate) fn broker_stopped(&mut self, broker: i32) {
+    pub(crate) fn broker_stopped(&mut self, at: SimTime, broker: i32) {
+        self.end_quiet_period(at);
         self.stopped.insert(broker);
     }
 
@@ -220,6 +238,30 @@ impl RecoveryCheck {
     /// Returns when the last fault ended; `None` without a fault, or while one is active.
     pub(crate) fn quiet_since(&self) -> Option<SimTime> {
         self.last_fault_end.filter(|_| !self.is_fault_active())
+    }
+
+    /// Returns [`super::Findings::recovery_time`]. `outages` are those of the whole cluster.
+    pub(super) fn longest_recovery(&self, outages: &Timeline) -> Option<SimDuration> {
+        let last = self.quiet_since()?..SimTime::MAX;
+        if self.partitions.iter().any(|it| it.failing_since.is_some()) {
+            return None;
+        }
+        let mut trouble = self.unhealthy.clone();
+        trouble.add_all(outages);
+        let trouble = trouble.listed();
+        let (mut longest, mut so_far) = (SimDuration::ZERO, SimDuration::ZERO);
+        let mut healed_at = SimTime::ZERO;
+        for quiet in self.between_faults.iter().chain([&last]) {
+            // A fault that interrupts a recovery pauses its clock, and does not restart it.
+            if healed_at <= quiet.start {
+                so_far = SimDuration::ZERO;
+            }
+            let begun = &trouble[..trouble.partition_point(|it| it.from < quiet.end)];
+            healed_at = begun.last().map_or(healed_at, |it| it.until);
+            so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
+            longest = longest.max(so_far);
+        }
+        Some(longest)
     }
 
     /// Returns since when a partition has had a running leader and enough members; `SimTime::MAX` if it lacks them.
@@ -286,5 +328,30 @@ impl RecoveryCheck {
             Some(_) => Recovery::Held,
         };
         (recovery, unrecovered)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_fault_hides_no_recovery() {
+        // A fault from 10 s to 20 s causes an outage until 50 s. The second fault lasts for 1 s.
+        let outage = Outage {
+            from: SimTime::from_secs(10),
+            until: SimTime::from_secs(50),
+            ..Outage::default()
+        };
+        for (second_s, expected_s) in [(45, 29), (80, 30)] {
+            let (mut check, mut outages) = (RecoveryCheck::new(1), Timeline::default());
+            outages.add(outage);
+            for (from, until) in [(10, 20), (second_s, second_s + 1)] {
+                check.fault_started(SimTime::from_secs(from));
+                check.fault_ended(SimTime::from_secs(until));
+            }
+            let expected = SimDuration::from_secs(expected_s);
+            assert_eq!(check.longest_recovery(&outages), Some(expected));
+        }
     }
 }

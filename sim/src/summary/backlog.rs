@@ -12,11 +12,8 @@ use crate::protocol::Offset;
 
 /// A record counts as in flight for this long, plus twice `Backlog::cycle`.
 const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
-/// A backlog of records in flight counts as growing only if it gained more records than this.
+/// A backlog of records in flight can gain this many records by chance, for a short time.
 const GAIN_MIN: i64 = 10;
-/// A backlog of records in flight must also grow by more than this fraction of the throughput to
-/// count as growing. This excludes the small growth that a rising load causes.
-const GROWTH_SHARE_MIN: f64 = 0.02;
 
 /// The future of a backlog, if the rates at the end of the run continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +110,8 @@ pub struct Backlog {
     /// so `trend` omits them.
     returned: i64,
     trend: Trend,
+    /// The values of `processed`, in the same buckets as `trend`.
+    progress: Trend,
 }
 
 impl Backlog {
@@ -247,6 +246,7 @@ impl Backlog {
         self.records = records;
         self.processed = processed;
         self.trend.add(at, records - self.returned);
+        self.progress.add(at, processed as i64);
     }
 
     /// Returns the new `wait`, and starts a new probe if the reader has passed the current one.
@@ -343,7 +343,7 @@ impl Backlog {
             .unwrap_or(0.0)
     }
 
-    /// Returns the slope of `buckets` in records per second, if their three thirds rise or fall at
+    /// Returns the slope of the last `buckets` in records per second, if their three thirds rise or fall at
     /// a similar rate.
     fn slope(&self, buckets: &[Bucket]) -> Option<f64> {
         let length = buckets.len() / 3;
@@ -353,14 +353,27 @@ impl Backlog {
         // Samples from before the reader fell behind would flatten the slope.
         let fell_behind = (a.first..c.last).contains(&self.kept_up_at);
         let slope = if fell_behind { b } else { a }.growth_per_s(c);
-        // Records in flight come and go. Only a clear rise of their number is a trend.
+        // Records in flight come and go. Only a large or lasting rise of their number is a trend.
+        let period = c.last - a.first;
+        let is_lasting = period > (self.in_flight_time() * 10).max(a.first - SimTime::ZERO);
+        let gain_min = if is_lasting { 0 } else { GAIN_MIN };
+        // A rising load also adds records in flight, but they wait no longer (Little's law).
+        let waits_longer =
+            c.min as f64 * self.throughput_in(a) > a.max as f64 * self.throughput_in(c);
         let is_clear = self.is_overdue(self.wait)
-            || (c.min - a.max > GAIN_MIN
-                && self.is_overdue(c.last - a.first)
-                && slope > GROWTH_SHARE_MIN * self.throughput_per_s());
+            || (c.min - a.max > gain_min && self.is_overdue(period) && waits_longer);
         // Every backlog rises between two polls. That is a trend only if the next poll is overdue.
         let outlasts_poll = c.last - a.first > self.cycle || self.is_stuck();
         (has_direction && is_even && is_clear && outlasts_poll).then_some(slope)
+    }
+
+    /// Returns the records per second that were processed in a part of `trend`, since the sample before it.
+    fn throughput_in(&self, part: Bucket) -> f64 {
+        let buckets = self.progress.buckets();
+        let before = buckets.iter().rfind(|it| it.last < part.first);
+        let (from, earlier) = before.map_or((SimTime::ZERO, 0), |it| (it.last, it.max));
+        let last = buckets[buckets.partition_point(|it| it.last < part.last)];
+        (last.max - earlier) as f64 / seconds(part.last - from)
     }
 
     /// Predicts its future from the trend, and from how long records wait.
@@ -435,6 +448,13 @@ mod tests {
         let backlog = queue(10, |_| (10, 9));
         assert_eq!(backlog.outlook(), Outlook::Grows);
         assert_eq!(backlog.growth_per_s().round(), 10.0);
+    }
+
+    #[test]
+    fn a_slight_overload_grows() {
+        // 2.5 % of 20 records a second, and 0.1 % of 10,000.
+        assert!(queue(60, |step| (2, if step % 20 == 0 { 1 } else { 2 })).is_growing());
+        assert!(queue(60, |_| (1_000, 999)).is_growing());
     }
 
     #[test]

@@ -91,18 +91,39 @@ pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
     )
 }
 
-/// A record could have been slower by the impaired time in which none was waiting.
-pub(super) fn longest_latency(summary: &RunSummary) -> Option<Reading> {
+/// The latency that the fraction `tail` of all records exceeds.
+pub(super) fn percentile(
+    summary: &RunSummary,
+    tail: f64,
+    of: fn(&LatencyQuantiles) -> u64,
+) -> Option<Reading> {
+    with_missed_latency(summary, of, |missed| 1.0 - tail / missed)
+}
+
+pub(super) fn mean_latency(summary: &RunSummary) -> Option<Reading> {
+    with_missed_latency(summary, |it| it.mean_ns, |missed| missed / 2.0)
+}
+
+/// Corrects a latency for coordinated omission: an even load would have had records in the impaired
+/// time in which none was waiting. Each would have waited for the rest of that time.
+///
+/// `weight` maps the fraction of such records to the part of that time by which the latency rises.
+fn with_missed_latency(
+    summary: &RunSummary,
+    of: fn(&LatencyQuantiles) -> u64,
+    weight: impl Fn(f64) -> f64,
+) -> Option<Reading> {
     let outages = &summary.history.outages;
     let missed = outages.with_missed().total() - outages.observed.total();
-    match latency(summary, |it| it.max_ns)? {
+    match latency(summary, of)? {
         Reading::Exact(MetricValue::Nanos(nanos)) if missed > outages.threshold => {
-            let value = SimDuration::from_nanos(nanos);
-            observed(
-                value,
-                outages.impaired.longest().min(value + missed),
-                SimDuration::ZERO,
-            )
+            let load_ns = summary.at(ReadAt::EndOfLoad).duration_ns as f64;
+            let fraction =
+                missed.as_nanos() as f64 / load_ns / outages.partitions_with_producers as f64;
+            let (value, longest) = (SimDuration::from_nanos(nanos), outages.impaired.longest());
+            let rise_ns = missed.min(longest).as_nanos() as f64 * weight(fraction.min(1.0));
+            let corrected = longest.min(value + SimDuration::from_nanos(rise_ns as u64));
+            observed(value, corrected, SimDuration::ZERO)
         }
         other => Some(other),
     }

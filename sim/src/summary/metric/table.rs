@@ -78,7 +78,7 @@ metrics! {
         "Time until all replicas were in sync. It counts from when the first was missing or being added; 0 if none was.";
     RecoveryAfterFaultsMs, "recovery_after_faults_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         recovery_after_faults,
-        "Time from the end of the last fault until every partition had a leader and a full ISR and kept them.";
+        "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage. Time in which another fault is active does not count.";
     OperationMs, "operation_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, RAN,
         longest_operation,
         "Time that the longest rolling restart, broker replacement or reassignment took.";
@@ -218,22 +218,22 @@ metrics! {
         |s| latency(s, |q| q.min_ns),
         "Shortest produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.";
     ProduceLatencyMeanMs, "produce_latency_mean_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.mean_ns),
+        mean_latency,
         "Mean produce latency.";
     ProduceLatencyP50Ms, "produce_latency_p50_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p50_ns),
+        |s| percentile(s, 0.5, |q| q.p50_ns),
         "Median produce latency, within 0.1 %.";
     ProduceLatencyP90Ms, "produce_latency_p90_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p90_ns),
+        |s| percentile(s, 0.1, |q| q.p90_ns),
         "90th percentile of produce latency, within 0.1 %.";
     ProduceLatencyP99Ms, "produce_latency_p99_ms", Some("p99 latency"), Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p99_ns),
+        |s| percentile(s, 0.01, |q| q.p99_ns),
         "99th percentile of produce latency, within 0.1 %.";
     ProduceLatencyP999Ms, "produce_latency_p999_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| latency(s, |q| q.p999_ns),
+        |s| percentile(s, 0.001, |q| q.p999_ns),
         "99.9th percentile of produce latency, within 0.1 %.";
     ProduceLatencyMaxMs, "produce_latency_max_ms", None, Milliseconds, Max, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        longest_latency,
+        |s| percentile(s, 0.0, |q| q.max_ns),
         "Longest produce latency.";
     RecordsRead, "records_read", None, Count, Mean, Settled, Consumers, Benefit, RAN,
         |s| count(s.history.reads.read),
