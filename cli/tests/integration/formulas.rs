@@ -100,6 +100,14 @@ fn a_violation_names_the_formula_and_the_guarantee() {
 }
 
 #[test]
+fn the_report_of_a_wrong_formula_omits_the_cluster() {
+    let got = Lab::new().run(&["replay", "kafka-14112", "--rule", "end_offset - lro"]);
+    let out = got.code(1).out_has("stays at 1").out;
+    assert!(!out.contains("UnderMinIsr"), "{out}");
+    assert_eq!(out.matches("repeat it:").count(), 1, "{out}");
+}
+
+#[test]
 fn a_mistake_in_a_formula_is_explained() {
     let lab = Lab::new();
     lab.write("both.toml", "lag = 'end_offset - lro'\njoins = 'true'");

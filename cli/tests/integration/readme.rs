@@ -149,8 +149,8 @@ fn the_guide_to_your_cluster_works() {
 fn the_findings_on_lags_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/lag.md");
-    for model in ["mirror-lag", "share-lag"] {
-        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], 55);
+    for (model, lines) in [("mirror-lag", 39), ("share-lag", 35)] {
+        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], lines);
     }
     for name in ["kafka-14112", "kip-1226"] {
         assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);

@@ -34,6 +34,8 @@ pub struct Results {
     pub summary: Vec<String>,
     /// The names that the summary and the table use.
     pub glossaries: Vec<Glossary>,
+    /// Sentences that define the terms of the summary. May be empty.
+    pub terms: String,
     /// The properties that are beside the check's question. Without a profile, the table omits them unless they fail.
     #[serde(skip)]
     pub secondary: &'static [&'static str],
@@ -71,6 +73,9 @@ pub struct Glossary {
     pub title: &'static str,
     /// Each name with its meaning.
     pub entries: Vec<(String, String)>,
+    /// Whether the terminal shows it only with `--full`.
+    #[serde(skip)]
+    pub is_secondary: bool,
 }
 
 /// The result for one property of one model.
@@ -215,7 +220,11 @@ impl Results {
             .map(|(name, meaning)| (name.into(), meaning.into()))
             .collect_vec();
         if !entries.is_empty() {
-            self.glossaries.push(Glossary { title, entries });
+            self.glossaries.push(Glossary {
+                title,
+                entries,
+                is_secondary: false,
+            });
         }
     }
 

@@ -48,8 +48,6 @@ pub(crate) trait LagModel: Describe {
     /// A sentence on how the recommended formula, and so the user's, must read its inputs.
     const PROVISO: &str;
     const FAULTS: &[Fault<Self::Constants>];
-    /// The inputs of the formulas and other terms, each with its definition.
-    const TERMS: &[(&str, &str)];
 
     /// Returns the name that `--profile` takes.
     fn name_of(profile: Self::Profile) -> &'static str;

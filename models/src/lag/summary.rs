@@ -153,13 +153,16 @@ fn comparison(own: &[Search<'_>], recommended: &[Search<'_>]) -> Option<String> 
 fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     let recommended = M::name_of(M::RECOMMENDED);
     let of_recommended = searches(results, recommended);
-    let profiles = results
+    let mut profiles = results
         .matrix
         .iter()
         .map(|it| &*it.profile)
         .unique()
         .collect_vec();
     let is_own = |name: &str| M::PROFILES.iter().all(|&it| M::name_of(it) != name);
+    if results.expects_documented && profiles.iter().any(|it| is_own(it)) {
+        profiles.retain(|it| is_own(it));
+    }
     let without_faults = |profile| {
         searches(results, profile)
             .into_iter()
@@ -183,10 +186,11 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     for profile in profiles {
         // The table has the results of the profiles that the user has not asked for.
         if profile == recommended || is_own(profile) || !results.expects_documented {
-            let mut searches = searches(results, profile);
+            let searches = searches(results, profile);
             lines.extend(monotonicity(profile, &searches));
-            searches.retain(|it| it.when != NO_FAULTS);
-            lines.extend(errors(profile, &searches));
+            if without_faults(profile).and_then(flaws).is_none() {
+                lines.extend(errors(profile, &searches));
+            }
         }
     }
     lines
@@ -196,22 +200,16 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
 pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     let answer = answer::<M>(results);
     set_summary(results, answer);
-    let names = M::PROFILES.iter().map(|&it| M::name_of(it));
-    let others = names
-        .filter(|it| searches(results, it).is_empty())
-        .collect_vec();
-    if results.survey && !others.is_empty() {
-        results
-            .searched
-            .insert(0, format!("--all adds {}.", listed(&others, "and")));
-    }
-
-    let terms = [("backlog", lag::BACKLOG), ("monotone", lag::MONOTONE)];
-    results.define("Terms", terms.iter().chain(M::TERMS).copied());
+    results.terms = [lag::BACKLOG, lag::MONOTONE, M::READER.about_inputs()].join(" ");
     results.define(
         "Formulas, as --profile names them",
         results.profiles.clone(),
     );
+    // The summary and the terms already explain the default formulas.
+    let has_defaults = results.survey && results.profiles.len() == M::DEFAULT_PROFILES.len();
+    if let Some(formulas) = results.glossaries.last_mut() {
+        formulas.is_secondary = has_defaults;
+    }
     let conditions = results.matrix.iter().filter_map(|it| it.condition.as_ref());
     let names = conditions.flat_map(|it| it.split('+')).collect_vec();
     let faults = M::FAULTS.iter().filter(|it| names.contains(&it.name));

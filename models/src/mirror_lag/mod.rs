@@ -50,6 +50,9 @@ pub(crate) static CHECK: Check = Check {
     models: Models::Listed(lag::state_spaces::<MirrorLag>),
     summarize: |results| {
         results.secondary = &[
+            "never-negative",
+            "never-understated",
+            "never-overstated",
             "commits-acknowledged",
             "lro-never-back",
             "unknown-until-known",
@@ -70,8 +73,7 @@ impl LagModel for MirrorLag {
         MirrorProfile::Plain(MirrorFormula::Flushed),
     ];
     const RECOMMENDED: MirrorProfile = MirrorProfile::Plain(MirrorFormula::Corrected14112);
-    const PROVISO: &str =
-        "The lag is unknown if lro >= end_offset, or if the source's offsets start again.";
+    const PROVISO: &str = "Report no lag if lro >= end_offset, or if a poll returns a replicated offset again. Both happen in a recreated topic.";
     const FAULTS: &[Fault<MirrorConstants>] = &[
         Fault {
             name: "restart",
@@ -83,7 +85,7 @@ impl LagModel for MirrorLag {
         Fault {
             name: "gaps",
             when: "with offset gaps",
-            about: "One offset holds no record, as with transactions or compaction.",
+            about: "One offset holds no record, as with transactions. Every formula counts it.",
             is_default: true,
             allow: |it| it.gaps = 1,
         },
@@ -97,7 +99,7 @@ impl LagModel for MirrorLag {
         Fault {
             name: "any-order",
             when: "with reordered acknowledgements",
-            about: "The target acknowledges records out of order (retries without idempotence).",
+            about: "The target acknowledges records out of order, because the mirror retries.",
             is_default: true,
             allow: |it| it.any_order = true,
         },
@@ -108,20 +110,6 @@ impl LagModel for MirrorLag {
             is_default: false,
             allow: |it| it.timed = true,
         },
-    ];
-    const TERMS: &[(&str, &str)] = &[
-        (
-            "end_offset",
-            "The offset after the source partition's last committed record.",
-        ),
-        (
-            "lro",
-            "Last replicated offset: the source offset that the target acknowledged last.",
-        ),
-        (
-            "flushed offset",
-            "The progress that the mirror saves from time to time, through Kafka Connect.",
-        ),
     ];
 
     fn name_of(profile: MirrorProfile) -> &'static str {

@@ -61,6 +61,9 @@ pub(crate) static CHECK: Check = Check {
     models: Models::Listed(lag::state_spaces::<ShareLag>),
     summarize: |results| {
         results.secondary = &[
+            "exact",
+            "never-negative",
+            "never-understated",
             "start-offset-never-back",
             "no-record-lost",
             "acquired-until-expiry",
@@ -78,19 +81,19 @@ impl LagModel for ShareLag {
     const PROFILES: &[ShareProfile] = &ShareProfile::ALL;
     const DEFAULT_PROFILES: &[ShareProfile] = &[ShareProfile::EndMinusStart, Self::RECOMMENDED];
     const RECOMMENDED: ShareProfile = ShareProfile::Kip1226;
-    const PROVISO: &str = "The end offset is read last.";
+    const PROVISO: &str = "Read end_offset last, or the lag can be negative.";
     const FAULTS: &[Fault<ShareConstants>] = &[
         Fault {
             name: "fail-over",
             when: "after a fail-over",
-            about: "Another broker becomes the leader, and loads the saved progress.",
+            about: "Another broker becomes the leader, and loads the group's saved progress.",
             is_default: true,
             allow: |it| it.failovers = 1,
         },
         Fault {
             name: "write-lost",
             when: "after a lost write",
-            about: "One write fails, and is not saved.",
+            about: "One write of the group's progress fails. Formulas read only the saved values.",
             is_default: true,
             allow: |it| it.lost_writes = 1,
         },
@@ -104,7 +107,7 @@ impl LagModel for ShareLag {
         Fault {
             name: "deletion",
             when: "after a deletion",
-            about: "The oldest records are deleted. The model omits a stall that Kafka 4.4.0 can have if this follows a fail-over or a failed write.",
+            about: "The oldest records are deleted. Kafka 4.4.0 has bugs here that the model omits.",
             is_default: true,
             allow: |it| it.log_moves = 1,
         },
@@ -115,25 +118,6 @@ impl LagModel for ShareLag {
             is_default: true,
             allow: |it| it.alterations = 1,
         },
-    ];
-    const TERMS: &[(&str, &str)] = &[
-        (
-            "finished",
-            "Accepted or rejected by a member, or delivered too often.",
-        ),
-        (
-            "write",
-            "The leader saves the group's progress. Formulas read the saved values.",
-        ),
-        (
-            "start_offset",
-            "All records below it are finished. The saved one is one write behind.",
-        ),
-        (
-            "delivery_complete_count",
-            "The number of finished records from the start offset on.",
-        ),
-        ("end_offset", "The offset after the last committed record."),
     ];
 
     fn name_of(profile: ShareProfile) -> &'static str {

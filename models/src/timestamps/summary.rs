@@ -32,7 +32,7 @@ pub(super) fn summarize(results: &mut Results) {
     let summary = [
         proves(CreateTime, &[RecordTime]).then(|| "CreateTime keeps the producer's timestamp.".to_owned()),
         rejects.then(|| "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.".to_owned()),
-        violated(CreateTimeWithinLimits).map(|when| format!("The limit can fail {when}.")),
+        violated(CreateTimeWithinLimits).map(|when| format!("CreateTime can wrongly accept a batch {when}.")),
         proves(LogAppendTime, &[RecordTime, ValidIsAccepted]).then(|| "LogAppendTime overwrites every timestamp with the leader's clock, and has no limit.".to_owned()),
         holds(LogAppendTimeMonotonic).map(|when| format!("LogAppendTime never falls under one leader {when}.")),
         (!falls.is_empty()).then(|| format!("LogAppendTime can fall {falls}.")),
@@ -47,11 +47,15 @@ pub(super) fn summarize(results: &mut Results) {
             )
         })
         .collect_vec();
-    results.define("Conditions", conditions);
+    results.define(
+        "Conditions (the table has – where a property is about the other policy)",
+        conditions,
+    );
     results.secondary = &[
         "valid-is-accepted",
         "whole-batch-or-nothing",
         "record-time",
+        "batch-time",
         "index-lookup",
         "binary-search",
     ];

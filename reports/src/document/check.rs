@@ -7,7 +7,7 @@
 use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{ExitCode, Outcome, VERSION};
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 use maud::{Markup, Render, html};
 use serde_json::json;
 use textwrap::Options;
@@ -39,7 +39,7 @@ pub struct CheckView {
 /// Builds the document. `outcome` is that of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
     let sections = [
-        Section::new("definitions", "Definitions", glossaries(&check.glossaries)).titled(false),
+        Section::new("definitions", "Definitions", definitions(check, view)).titled(false),
         Section::new("properties", "Properties", overview(check, outcome, view)).titled(false),
         Section::new(
             "counterexamples",
@@ -180,12 +180,12 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
     }
 }
 
-/// Lists each glossary under its title. All meanings start in the same column.
-fn glossaries(glossaries: &[Glossary]) -> Vec<Block> {
-    let entries = glossaries.iter().flat_map(|it| &it.entries);
-    let width = entries.map(|(name, _)| name.len()).fold(0, usize::max);
-    let indent = " ".repeat(width + 4);
-    let block = |Glossary { title, entries }: &Glossary| {
+/// Defines the terms, and lists each glossary under its title.
+fn definitions(check: &Results, view: &CheckView) -> Vec<Block> {
+    let block = |glossary: &Glossary| {
+        let Glossary { title, entries, .. } = glossary;
+        let width = entries.iter().map(|it| it.0.len()).fold(0, usize::max);
+        let indent = " ".repeat(width + 4);
         let mut lines = entries.iter().flat_map(|(name, meaning)| {
             let name = format!("  {name:width$}  ");
             wrapped_lines(
@@ -199,9 +199,13 @@ fn glossaries(glossaries: &[Glossary]) -> Vec<Block> {
             h3 { (title) }
             dl.facts { @for (name, meaning) in entries { dt { (name) } dd { (meaning) } } }
         };
+        if glossary.is_secondary && !view.full {
+            return Block::Rendered(String::new(), page);
+        }
         Block::Rendered(format!("{title}\n{}\n", lines.join("\n")), page)
     };
-    glossaries.iter().map(block).collect()
+    let terms = (!check.terms.is_empty()).then(|| Block::note(&check.terms));
+    chain!(terms, check.glossaries.iter().map(block)).collect()
 }
 
 /// Whether the table leaves a property to `--full`.

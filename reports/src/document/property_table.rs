@@ -180,7 +180,7 @@ impl PropertyTable {
                 PropertyKind::AllowedLoss,
             ),
             (
-                "Probes, which fail only with --require",
+                "Probes, which exit 1 only with --require",
                 PropertyKind::Probe,
             ),
         ]

@@ -3,19 +3,30 @@
 use std::cmp::Reverse;
 
 use isrlab_sim::properties::lag::BACKLOG;
+use isrlab_sim::protocol::formula::Formula;
+use isrlab_sim::summary::{LagCounts, ReaderSummary};
 use itertools::{Itertools, chain};
 
-use super::model::{BEHIND, Figure, LINES, Row, Series, steps};
+use super::model::{BEHIND, Figure, LINES, Row, Series, VERMILION, steps};
 use super::replay;
 use super::scale::Scale;
-use crate::human::ms;
+use crate::human::{count, ms};
 use crate::run_log::{Details, LagPoint, LagSeries, RunDetails};
 use crate::wording::is_main;
 
 /// The maximum number of single partitions whose backlog is drawn.
 const PARTITIONS_MAX: usize = 4;
-/// Indexes into [`LINES`]. Its orange is too close to the backlog's colour.
-const STYLES: [usize; 7] = [0, 1, 2, 3, 7, 6, 5];
+/// The second line has wide gaps, because it often lies on the first. The orange of [`LINES`] is too
+/// close to the backlog's colour.
+const STYLES: [(&str, &str); 7] = [
+    LINES[0],
+    (VERMILION, "4 7"),
+    LINES[2],
+    LINES[3],
+    LINES[7],
+    LINES[6],
+    LINES[5],
+];
 
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let first = details.runs.first()?;
@@ -38,14 +49,32 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             Some(replay::panel(
                 run,
                 Some(&lag.actor),
-                String::new(),
+                last_lags(run.end_of_load().lag.readers.get(&lag.actor)?),
                 rows(lag, run)?,
             ))
         },
     )?;
-    let gaps = "A line has a gap while its formula reports no lag.";
+    let gaps = "A line is absent while its formula reports no lag.";
     figure.caption.extend([BACKLOG, gaps].map(String::from));
     Some(figure)
+}
+
+/// Returns the formulas to draw. The recommended one is first, so its solid line is below the others.
+fn drawn(reader: &ReaderSummary) -> impl Iterator<Item = &(Formula, LagCounts)> {
+    let main = reader.formulas.iter().filter(|it| is_main(&it.0));
+    main.sorted_by_key(|(it, _)| (!it.is_recommended(), !it.is_own()))
+}
+
+/// Says where the first two lines end, because the axis cannot show a difference of one record.
+fn last_lags(reader: &ReaderSummary) -> String {
+    let mut clauses = drawn(reader).take(2).filter_map(|(formula, counts)| {
+        Some(format!(
+            "{} ends at {}",
+            formula.name(),
+            count(counts.last?)
+        ))
+    });
+    clauses.join(", ")
 }
 
 fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
@@ -56,19 +85,12 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
     let backlog = points.map(|it| (it.at_ns, it.backlog)).sorted().dedup();
     let backlog = backlog.map(|it| (ms(it.0), Some(it.1 as f64)));
     let backlog = Series::line("backlog", BEHIND, steps(backlog, end)).wide();
-    // The recommended formula has the solid line, so it is drawn below the others.
-    let formulas = reader
-        .formulas
-        .iter()
-        .map(|it| &it.0)
-        .filter(|it| is_main(it));
-    let formulas = formulas.sorted_by_key(|it| (!it.is_recommended(), !it.is_own()));
     let lines = |value: fn(&LagPoint) -> Option<f64>| {
-        let styled = formulas.clone().zip(STYLES.into_iter().cycle());
-        styled.filter_map(move |(formula, style)| {
+        let styled = drawn(reader).zip(STYLES.into_iter().cycle());
+        styled.filter_map(move |((formula, _), style)| {
             let points = lag.formulas.get(formula.name())?.iter();
             let points = steps(points.map(|it| (ms(it.at_ns), value(it))), end);
-            Some(Series::line(formula.name(), LINES[style], points))
+            Some(Series::line(formula.name(), style, points))
         })
     };
     // Rows with the same title share an axis, and another reader's backlog can be far larger.

@@ -18,6 +18,20 @@ named_enum! {
 }
 
 impl ReaderKind {
+    /// Defines the inputs of its formulas for reports.
+    pub fn about_inputs(self) -> &'static str {
+        match self {
+            Self::Mirror => {
+                "end_offset is the source's high watermark, and lro is the last replicated offset. \
+                 Released Kafka offers only the flushed lro, which the mirror saves from time to time."
+            }
+            Self::ShareGroup => {
+                "end_offset is the high watermark. Every record below start_offset is finished, and \
+                 delivery_complete_count counts the later finished ones."
+            }
+        }
+    }
+
     /// Returns the inputs that its formulas can read.
     pub fn inputs(self) -> &'static [LagInput] {
         use LagInput::*;

@@ -236,7 +236,7 @@ properties! {
     }
     Guarantee LagNeverUnderstated {
         name: "never-understated",
-        sentence: "when it is computed, a lag is at least the backlog below its end offset",
+        sentence: "a new lag (0 if negative) is at least the backlog, without records that arrived meanwhile",
         premise: "a lag is reported",
         applies: |it| it.has_mirror || it.has_share_group,
     }
@@ -296,7 +296,7 @@ properties! {
     }
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
-        sentence: "a stored CreateTime was within the limits, or is −1 (from 0.11 on)",
+        sentence: "a stored CreateTime was within the limits, or the record has none (from 0.11 on)",
         premise: "a CreateTime is stored",
         applies: |it| it.has_timestamps,
     }

@@ -98,6 +98,11 @@ pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quot
             .details
             .retain(|detail| !(earlier.contains(detail) && detail.ends_with('.')));
     }
+    for index in 1..items.len() {
+        if items[index - 1].command == items[index].command {
+            items[index - 1].command = None;
+        }
+    }
     Block::Items(items)
 }
 
@@ -171,7 +176,7 @@ pub(crate) fn tally(
     let compares_old_profiles = profiles.len() > 1 && !profiles.contains(&latest);
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
-        (!excused.is_empty()).then(|| format!("Did not hold: {excused}.")),
+        (!excused.is_empty()).then(|| format!("Known exception: {excused}.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
         (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
         (is_example && compares_old_profiles)

@@ -4,7 +4,6 @@ use isrlab_runner::{
     CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
     Statistic,
 };
-use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId::{self, *};
 use itertools::Itertools;
@@ -94,7 +93,8 @@ pub(crate) fn from_answers(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict
         harms(results).first().and_then(|it| it.metric) == Some(TimestampRecordsRejected);
     let worst = worst_check(results);
     if outcome > Outcome::Passed && (worst.is_some() || !is_explained) {
-        answers.extend(clauses(grid, worst).into_iter().next());
+        let reason = clauses(grid, worst).into_iter().next();
+        answers.extend(reason.map(|it| format!("the run has a warning (!) because {it}")));
     }
     let mut sentences = answers.iter().map(|it| human::capitalized(it) + ".");
     Verdict {
@@ -184,14 +184,9 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
     let first = groups.next()?;
     let CheckTotal { outcome, check, .. } = first[0];
     let others = groups.filter(|group| group[0].outcome == *outcome).count();
-    let cause = if check.cause == Cause::OwnFormula.name() {
-        check.evidence.clone()
-    } else {
-        format!("cause: {}", check.cause)
-    };
     let remarks = [
         // The clause about a loss has its own causes.
-        (!check.cause.is_empty() && !has_loss(&harms)).then_some(cause),
+        (!check.cause.is_empty() && !has_loss(&harms)).then(|| format!("cause: {}", check.cause)),
         (others > 0).then(|| format!("and {}", counted(others, "more check"))),
     ];
     let others = in_brackets("", remarks.into_iter().flatten());

@@ -266,20 +266,6 @@ fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
     ]
 }
 
-/// Defines the inputs of the formulas.
-fn inputs(kind: ReaderKind) -> &'static str {
-    match kind {
-        ReaderKind::Mirror => {
-            "end_offset follows the last committed record, and lro is the last replicated offset. The lag of \
-             corrected-14112 and of your own formula is unknown if lro >= end_offset or the offsets start again."
-        }
-        ReaderKind::ShareGroup => {
-            "end_offset follows the last committed record. Every record below start_offset is finished, and \
-             delivery_complete_count counts the later finished ones. The share coordinator stores these two."
-        }
-    }
-}
-
 /// Tabulates the formulas of each kind of reader, and defines the terms.
 pub(crate) fn comparison(details: &Details) -> Vec<Block> {
     let titles = ["formula", "lag", "error", "monotone", "reaches 0"];
@@ -298,12 +284,12 @@ pub(crate) fn comparison(details: &Details) -> Vec<Block> {
         if !main[0].is_empty() {
             blocks.extend(main);
             blocks.push(Block::collapsed("Other proposals", table(false)));
-            blocks.push(Block::note(inputs(kind)));
+            blocks.push(Block::note(kind.about_inputs()));
         }
     }
     if !blocks.is_empty() {
         blocks.push(Block::Note([BACKLOG, ERROR, MONOTONE].join(" ")));
-        blocks.push(Block::note("Even a right formula has errors of both signs, because the backlog changes between two reports."));
+        blocks.push(Block::note("A lag that is exact when it is computed still has errors: the backlog moves until the next report."));
     }
     blocks
 }

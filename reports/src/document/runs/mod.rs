@@ -16,6 +16,7 @@ mod timestamps;
 
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Plan, Results, Statistic, VERSION};
+use isrlab_sim::event::Cause;
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -99,7 +100,10 @@ fn simulated(
         });
     let figures = Section::new("figures", "Figures", figures.map(Block::from));
     let (problems, is_brief) = (checks::problems(results), checks::is_brief(results));
-    let mut sections = arranged(plan, [first, figures], details, is_brief);
+    // No table about the cluster explains a mistake in a formula.
+    let causes = problems.iter().map(|totals| &*totals[0].check.cause);
+    let blames_formula = causes.dedup().eq([Cause::OwnFormula.name()]);
+    let mut sections = arranged(plan, [first, figures], details, is_brief || blames_formula);
     let mut list = checks::list(results, &problems, checks::quote);
     if is_brief {
         list = Block::on_page([list]);
@@ -129,7 +133,7 @@ fn simulated(
         Section::new("question", "Question", summary).titled(false),
     );
     let main_files = folder.map(|folder| {
-        let stems = ["lag.", "timestamps.", "report."];
+        let stems = ["lag.", "timestamps.", "checks.", "report."];
         let all = folder.manifest.files.iter();
         let mut main = all.filter(|file| stems.iter().any(|it| file.starts_with(it)));
         files(folder, &format!("{} and more", main.join(", ")))

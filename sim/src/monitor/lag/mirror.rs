@@ -239,7 +239,8 @@ impl MirrorRecord {
         let sees_end = formula != MirrorFormula::LastPolled;
         if let Some(rise) = rise {
             let excuse = wrong_lro
-                .or(has_setback.then_some("not promised for a mirror across a restart"))
+                .or(has_setback
+                    .then_some("not promised after a restart, because the backlog rises too"))
                 .or((!sees_end).then_some("not promised by the formula last-polled"));
             reports.check_rise(rise, excuse, round);
         }
