@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::folder::CommandKind;
 use crate::fuzz::Campaign;
 use crate::parts::Part;
 use crate::{Control, Finished, Parts, Plan, RunError, RunRecord};
@@ -78,22 +77,20 @@ pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result
 /// If the input is invalid or of another version, or a cell cannot be simulated.
 pub fn work(plan: &str, part: &str) -> Result<String, RunError> {
     let plan = Plan::from_json(plan)?;
-    // The command ran in another process, so only its name gives the type of the part.
-    match plan.kind {
-        CommandKind::Fuzz => resume::<Campaign>(&plan, part),
-        _ => resume::<Vec<RunRecord>>(&plan, part),
-    }
+    let continued =
+        resume::<Vec<RunRecord>>(&plan, part).or_else(|| resume::<Campaign>(&plan, part));
+    continued.ok_or_else(|| RunError::refused("the second line is not a part of the plan"))?
 }
 
-fn resume<F: Finished>(plan: &Plan, part: &str) -> Result<String, RunError> {
+/// Returns `None` unless the text is a part of this type and plan.
+fn resume<F: Finished>(plan: &Plan, part: &str) -> Option<Result<String, RunError>> {
     let parts = Parts::<F>::new(plan, Path::new(""), Control::default());
     let mut part = serde_json::from_str::<Part<F>>(part)
         .ok()
-        .filter(|part| part.number < parts.count())
-        .ok_or_else(|| RunError::refused("the second line is not a part of the plan"))?;
+        .filter(|part| part.number < parts.count())?;
     let (runs, deadline) = (parts.runs(part.number), Instant::now() + WORK_INTERVAL);
-    part.finished.resume(&parts, runs, deadline)?;
-    Ok(serde_json::to_string(&part).expect("a part is plain data"))
+    let resumed = part.finished.resume(&parts, runs, deadline);
+    Some(resumed.map(|()| serde_json::to_string(&part).expect("a part is plain data")))
 }
 
 /// The client cancels its tasks and ends when its standard input closes, even if this process is killed.

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{Cause, Resource};
 use isrlab_sim::spec::{
-    BrokerFault, ClusterSpec, Command, Device, Effect, FaultSpec, Impairment, ManualElection, Node,
-    PartitionAction, Stop, Target,
+    self, BrokerFault, ClusterSpec, Command, Device, Effect, FaultSpec, Impairment, ManualElection,
+    Node, PartitionAction, Target,
 };
 use isrlab_sim::summary::RunSummary;
 
@@ -38,6 +38,7 @@ pub(crate) fn not_simulated(summary: &RunSummary) -> BTreeSet<String> {
 
 /// Returns the parts that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
+    use {BrokerFault::*, Command::*, PartitionAction::*};
     let faults = spec.faults.iter().zip(&summary.exercised.faults);
     let faults =
         Vec::from_iter(faults.filter_map(|(fault, (_, count))| (*count > 0).then_some(fault)));
@@ -56,26 +57,42 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
     let handover = has_loss.then_some(HANDOVER);
     let faults = faults.iter().filter_map(|fault| match &fault.effect {
         Effect::Brokers(target, fault) => match *fault {
-            BrokerFault::DiskDelay { .. } | BrokerFault::Limit(Device::Disk, ..) => Some("disks"),
-            BrokerFault::Stop(Stop::PowerLoss(_), _) => Some("power loss"),
-            BrokerFault::Pause(length) if wakes_as_leader(spec, target, length) => {
+            DiskDelay { .. } | Limit(Device::Disk, ..) => Some("disks"),
+            Stop(spec::Stop::PowerLoss(_), _) => Some("power loss"),
+            Pause(length) if wakes_as_leader(spec, target, length) => {
                 Some("the ISR check of a waking leader")
             }
-            BrokerFault::Pause(_) | BrokerFault::Stop(Stop::Shutdown, _) => handover,
-            _ => None,
+            Pause(_) | Stop(spec::Stop::Shutdown, _) => handover,
+            Stop(spec::Stop::Crash | spec::Stop::DiskLoss, _)
+            | Limit(Device::Card, ..)
+            | MetadataDelay(_)
+            | FetcherStall(..)
+            | Throttle(_)
+            | LagTimeout(_)
+            | DeleteCheckpoints
+            | MetadataRefresh
+            | SessionExpiry
+            | Heartbeat => None,
         },
         Effect::Links(_, Impairment::Loss(_), _) => Some("packet loss"),
-        Effect::Partition(_, PartitionAction::OffloadRecords) => Some("tiered storage"),
+        Effect::Partition(_, OffloadRecords) => Some("tiered storage"),
         Effect::Controller(..) if spec.profile.controller.has_zookeeper() => {
             Some("the failover of a ZooKeeper controller")
         }
         Effect::Restarts(_, how) if !how.crashes && !how.replaces_disk => handover,
+        Effect::Admin(PreferLeader(..) | Elect(_, ManualElection::Preferred) | Reassign(_)) => {
+            handover
+        }
         Effect::Admin(
-            Command::PreferLeader(..)
-            | Command::Elect(_, ManualElection::Preferred)
-            | Command::Reassign(_),
-        ) => handover,
-        _ => None,
+            Elect(_, ManualElection::Unclean) | CancelReassignment(_) | SetMinIsr(..),
+        )
+        | Effect::Links(_, Impairment::Stall | Impairment::Delay(_), _)
+        | Effect::Partition(_, DeleteRecords | EmptyIsrChange)
+        | Effect::Controller(..)
+        | Effect::Restarts(..)
+        | Effect::Hold(..)
+        | Effect::Mirror(..)
+        | Effect::ShareWrites(..) => None,
     });
     let partitions = spec.partitions();
     let replicas: usize = partitions.map(|it| it.replicas.len()).sum();

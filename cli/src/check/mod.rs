@@ -69,14 +69,11 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
     let (name, common) = (args.check.name, &args.options);
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
-        Folder::claim_or_advise(
-            folder,
-            Manifest::new(CommandKind::Check, name, command_line()),
-            // A check has no --force, so it replaces the check of any model.
-            Manifest::find(folder)
-                .is_ok_and(|it| it.is_some_and(|it| it.kind == CommandKind::Check)),
-            "remove them",
-        )
+        let manifest = Manifest::new(CommandKind::Check, name, command_line());
+        // A check has no --force, so it replaces the check of any model.
+        let is_same_kind =
+            matches!(Manifest::find(folder), Ok(Some(it)) if it.kind == manifest.kind);
+        Folder::claim_or_advise(folder, manifest, is_same_kind, "remove them")
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
     let mut checks = Vec::new();
