@@ -173,8 +173,8 @@ pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<Tem
     if let Some(folder) = folder {
         return Ok((folder.parts()?, None));
     }
-    let temporary = tempfile::tempdir()
-        .map_err(|source| RunError::io("create a folder in", &std::env::temp_dir(), source))?;
+    let temporary =
+        tempfile::tempdir().map_err(RunError::io("create a folder in", &std::env::temp_dir()))?;
     Ok((temporary.path().to_owned(), Some(temporary)))
 }
 

@@ -29,12 +29,12 @@ pub(crate) fn init(InitArgs { file: path }: &InitArgs) -> Result<ExitCode, RunEr
     }
     let mut file = File::create_new(path).map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => refuse("already exists"),
-        _ => RunError::io("create", path, source),
+        _ => RunError::io("create", path)(source),
     })?;
     if let Err(source) = file.write_all(STARTER.as_bytes()) {
         // A part of the file would lack the expectations.
         let _ = fs::remove_file(path);
-        return Err(RunError::io("write", path, source));
+        return Err(RunError::io("write", path)(source));
     }
     let text = format!(
         "Wrote {name}. Run it with\n  isrlab replay {} --strict\n",

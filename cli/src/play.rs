@@ -159,8 +159,7 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
             path.display()
         ))
     })?;
-    std::fs::create_dir_all(folder)
-        .map_err(|source| RunError::io("create folder", folder, source))?;
+    std::fs::create_dir_all(folder).map_err(RunError::io("create folder", folder))?;
     let files: [(&str, &[u8]); 3] = [
         ("isrlab.wasm", &module),
         ("worker.js", WORKER.as_bytes()),

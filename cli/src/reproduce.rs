@@ -102,7 +102,7 @@ impl ReproduceArgs {
         paths::check_output(&path)?;
         let manifest = Manifest::of(plan, self.command(plan));
         let mut folder = Folder::claim(&path, manifest, self.force || self.out.is_none())?;
-        let text = plan.scenario.merged_text().map_err(RunError::refused)?;
+        let text = plan.scenario.merged_text()?;
         folder.write("scenario.toml", text.as_bytes())?;
         Ok(folder)
     }

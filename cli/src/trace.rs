@@ -142,7 +142,7 @@ impl Run {
         };
         tracer.add_violations(&run);
         let missing = Vec::from_iter(filter.kinds.iter().filter(|it| !tracer.kinds.contains(*it)));
-        let kinds = Vec::from_iter(tracer.kinds).join(", ");
+        let kinds = tracer.kinds.iter().join(", ");
         if let Some(failure) = run
             .history
             .self_check_failure()
@@ -294,11 +294,8 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
     if let Err(error) = written.and_then(|()| out.flush())
         && error.kind() != ErrorKind::BrokenPipe
     {
-        return Err(Error::from(RunError::io(
-            "write",
-            path.unwrap_or(Path::new("standard output")),
-            error,
-        )));
+        let path = path.unwrap_or(Path::new("standard output"));
+        return Err(RunError::io("write", path)(error).into());
     }
     if let Some((file, path)) = file.zip(path)
         && (lines > 0 || traced.is_ok())

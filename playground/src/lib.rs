@@ -387,14 +387,13 @@ fn results_differ(details: &Details) -> bool {
 /// Lengthens the sampling interval of a large cluster, in which sampling would take most of the time.
 fn limit_samples(scenario: Scenario) -> Result<Scenario, Error> {
     let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
-    let partitions: usize = spec.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let partitions = spec.partitions().count();
     let samples = (SAMPLES_MAX / partitions.max(1)).max(15) as u64;
     let every_ms = scenario.duration().as_millis() / samples;
     if every_ms <= scenario.sample_every().as_millis() {
         return Ok(scenario);
     }
-    let every = ("sample.every".to_owned(), format!("{every_ms}ms"));
-    Ok(scenario.with_overrides(&[every])?)
+    Ok(scenario.with_overrides(&[("sample.every", &*format!("{every_ms}ms"))])?)
 }
 
 #[cfg(test)]

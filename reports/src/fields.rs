@@ -5,7 +5,6 @@ use std::fmt;
 use isrlab_runner::layout::Layout;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
-use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
@@ -205,17 +204,5 @@ fn write_object<S: Serializer>(
 fn read_object<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Vec<(String, Field)>, D::Error> {
-    struct InOrder;
-    impl<'de> Visitor<'de> for InOrder {
-        type Value = Vec<(String, Field)>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("an object")
-        }
-
-        fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-            std::iter::from_fn(|| map.next_entry().transpose()).collect()
-        }
-    }
-    deserializer.deserialize_map(InOrder)
+    indexmap::IndexMap::<String, Field>::deserialize(deserializer).map(Vec::from_iter)
 }

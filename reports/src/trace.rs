@@ -400,7 +400,7 @@ impl Diagram {
             self.columns.len() * COLUMN_CHARS
         };
         // Names in a scenario may contain line breaks.
-        one_line(format!("{time:>14}  {nodes:width$}{kind:17} {fields}").trim_end()).to_string()
+        one_line(format!("{time:>14}  {nodes:width$}{kind:17} {fields}").trim_end())
     }
 
     fn draw(&self, place: &Place) -> String {

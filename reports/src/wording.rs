@@ -129,12 +129,9 @@ pub(crate) fn evidence(check: &Check) -> String {
     let allowed = allowed_by
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));
-    let separator = if check.evidence.is_empty() { "" } else { "; " };
-    format!(
-        "{records}in {partition}{others}, {} {at}{cause}{allowed}{separator}{}",
-        time_label(check),
-        check.evidence
-    )
+    let label = time_label(check);
+    let facts = format!("{records}in {partition}{others}, {label} {at}{cause}{allowed}");
+    human::joined(&facts, "; ", &check.evidence)
 }
 
 /// Describes a topic's timestamp type and limits, such as `CreateTime with a limit of 10 s`.

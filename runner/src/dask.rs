@@ -101,8 +101,7 @@ struct Client<F> {
 
 impl<F: Finished> Client<F> {
     fn start(scheduler: Option<&str>, workers: usize) -> Result<Self, RunError> {
-        let program = std::env::current_exe()
-            .map_err(|source| RunError::io("find", Path::new("isrlab"), source))?;
+        let program = std::env::current_exe().map_err(RunError::io("find", Path::new("isrlab")))?;
         let python = python(&program);
         let settings = json!({ "scheduler": scheduler, "workers": workers, "program": program.to_string_lossy() });
         let mut command = isolated_command(&python);

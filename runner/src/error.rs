@@ -39,10 +39,16 @@ pub enum RunError {
     },
 }
 
+impl From<isrlab_scenarios::LoadError> for RunError {
+    fn from(error: isrlab_scenarios::LoadError) -> Self {
+        RunError::refused(error)
+    }
+}
+
 impl RunError {
-    /// Creates an I/O error without advice. `action` is a verb.
-    pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
-        RunError::Io {
+    /// Returns the conversion of an I/O error, without advice. `action` is a verb.
+    pub fn io(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Self + Copy {
+        move |source| RunError::Io {
             action,
             path: path.to_owned(),
             source,

@@ -8,6 +8,7 @@ use isrlab_sim::protocol::formula::LagInput;
 use isrlab_sim::summary::{
     FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
 };
+use itertools::Itertools;
 
 use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation};
 
@@ -65,12 +66,7 @@ pub(crate) fn checks(
         if summary.lag.formula(&formula.name).max.is_none() {
             let name = format!("the formula {} keeps its guarantees", formula.name);
             let reason = "its inputs were never all known (see lag.csv)";
-            checks.push(Check::new(
-                CheckKind::Expectation,
-                &name,
-                Status::NotTested,
-                reason,
-            ));
+            checks.push(Check::not_tested(CheckKind::Expectation, name, reason));
         }
     }
     if summary.events == 0 {
@@ -128,7 +124,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 .own_violations
                 .iter()
                 .filter(|it| it.property == found.property);
-            Vec::from_iter(own.map(describe_report)).join("; ")
+            own.map(describe_report).join("; ")
         } else {
             findings.repetition_note("")
         };
@@ -194,7 +190,7 @@ fn describe_report(report: &FormulaViolation) -> String {
             .lag
             .map_or("nothing".to_owned(), |lag| lag.to_string()),
         report.backlog,
-        Vec::from_iter(inputs).join(", ")
+        inputs.format(", ")
     )
 }
 

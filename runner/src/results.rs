@@ -145,9 +145,8 @@ impl Results {
     pub fn model_violation(&self) -> Option<(&str, &str)> {
         self.cells.iter().find_map(|cell| {
             let mut checks = self
-                .checks
-                .iter()
-                .filter(|it| it.cell == Some(cell.cell) && it.check.kind == CheckKind::Expectation);
+                .of_kind(CheckKind::Expectation)
+                .filter(|it| it.cell == Some(cell.cell));
             let all_held = checks.clone().all(|it| it.outcome == Outcome::Passed);
             let marked = checks.find_map(|it| it.check.name.split_once(COUNTEREXAMPLE_MARK));
             Some((cell.profile.as_str(), marked.filter(|_| all_held)?.1))
@@ -349,6 +348,11 @@ impl Results {
                 check.name = reason.to_owned();
             }
         }
+    }
+
+    /// Returns the totals of one kind of check, in the order of the cells.
+    pub fn of_kind(&self, kind: CheckKind) -> impl Iterator<Item = &CheckTotal> + Clone {
+        self.checks.iter().filter(move |it| it.check.kind == kind)
     }
 
     /// Whether every run of the plan has finished.

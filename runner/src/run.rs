@@ -59,7 +59,7 @@ pub struct RunRecord {
     /// The virtual length of the run, without settling.
     pub duration_ns: u64,
     /// In the order of [`METRICS`].
-    pub(crate) metrics: Vec<Option<MetricValue>>,
+    pub metrics: Vec<Option<MetricValue>>,
     /// Its properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

@@ -67,8 +67,7 @@ impl Results {
     ) -> Result<Self, E> {
         let mut results = Results::of(plan, records)?;
         results.command = plan.sweep_command();
-        let checks = results.checks.iter();
-        let expectations = checks.filter(|it| it.check.kind == CheckKind::Expectation);
+        let expectations = results.of_kind(CheckKind::Expectation);
         let judged = BTreeSet::from_iter(expectations.filter_map(|it| it.cell));
         for cell in &mut results.cells {
             if !plan.scenario.expectations().is_empty() && !judged.contains(&cell.cell) {

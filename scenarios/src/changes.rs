@@ -160,21 +160,16 @@ fn resolve(scenario: &Scenario, name: &str) -> Result<Profile, LoadError> {
     profile.map_err(|error| LoadError::in_file("--profile", error.to_string(), None))
 }
 
-/// The error of [`key_value`].
-#[derive(Debug, PartialEq, thiserror::Error)]
-#[error("expected KEY=VALUE, such as replica.lag.time.max.ms=5s")]
-pub struct KeyValueError;
-
 /// Splits the argument of `--set` at its first `=`, and trims both parts.
 ///
 /// # Errors
 /// If it has no `=` or no key.
-pub fn key_value(text: &str) -> Result<(String, String), KeyValueError> {
+pub fn key_value(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {
         Some((key, value)) if !key.trim().is_empty() => {
             Ok((key.trim().to_owned(), value.trim().to_owned()))
         }
-        _ => Err(KeyValueError),
+        _ => Err("expected KEY=VALUE, such as replica.lag.time.max.ms=5s"),
     }
 }
 

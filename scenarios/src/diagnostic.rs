@@ -32,11 +32,9 @@ pub struct Diagnostic {
 impl LoadError {
     /// Returns an error that concerns a whole file, or an option.
     pub fn in_file(file: &str, message: impl Into<String>, help: Option<String>) -> Self {
-        let file = file.to_owned();
-        let message = message.into();
         LoadError(Box::new(Diagnostic {
-            file,
-            message,
+            file: file.to_owned(),
+            message: message.into(),
             help,
             ..Diagnostic::default()
         }))

@@ -85,6 +85,11 @@ struct Parser<'a, Q> {
 
 type Typed<Q> = (Expression<Q>, Unit);
 
+/// Splits an expression into its names and numbers.
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_')
+}
+
 fn range_of(syntax: &impl Spanned) -> Range<usize> {
     syntax.span().byte_range()
 }
@@ -260,7 +265,7 @@ impl<Q: Quantity> Parser<'_, Q> {
                 format!("has the unknown name {}", excerpt(name)),
             )
             .help(help)
-            .accepted(Vec::from_iter(names().take(shown).chain(more)).join(", "))
+            .accepted(names().take(shown).chain(more).join(", "))
         })
     }
 

@@ -42,7 +42,7 @@ mod versions;
 
 pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
-pub use changes::{ByDefault, Changes, KeyValueError, key_value};
+pub use changes::{ByDefault, Changes, key_value};
 pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownName};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, Margin, Status, Verdict};

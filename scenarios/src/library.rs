@@ -14,13 +14,6 @@ pub struct LibraryEntry {
     pub text: &'static str,
 }
 
-impl LibraryEntry {
-    /// Returns the name of a scenario's file in messages.
-    pub(crate) fn origin(&self) -> String {
-        format!("library/{}.toml", self.name)
-    }
-}
-
 macro_rules! entries {
     ($folder:literal: $($name:literal),* $(,)?) => {
         &[$(LibraryEntry {

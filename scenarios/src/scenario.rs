@@ -118,7 +118,11 @@ impl Scenario {
                 suggest_library_name(name),
             ));
         };
-        let layer = Layer::new(LayerKind::BuiltIn, &entry.origin(), entry.text);
+        let layer = Layer::new(
+            LayerKind::BuiltIn,
+            &format!("library/{name}.toml"),
+            entry.text,
+        );
         load_layer(layer, InputFiles::default())
     }
 
@@ -567,9 +571,8 @@ impl Scenario {
     /// violation (`allowed_by`), but not this one.
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
-            self.expectations().iter().any(|expect| {
-                self.is_in_force(expect, profile, summary) && expect.expects(violation)
-            })
+            self.in_force(profile, summary)
+                .any(|expect| expect.expects(violation))
         };
         let implies = |other: &Violation| {
             other.cause == violation.cause
@@ -584,23 +587,27 @@ impl Scenario {
                     .any(|other| implies(other) && is_expected(other))
     }
 
-    /// Whether an expectation allows the violation that it expects in this run.
-    fn is_in_force(&self, expect: &Expectation, profile: &Profile, summary: &RunSummary) -> bool {
-        expect.is_under(profile) && expect.given.iter().all(|it| it.is_certain(summary))
+    /// Returns the expectations under this profile whose `given` certainly holds in the run.
+    fn in_force(
+        &self,
+        profile: &Profile,
+        summary: &RunSummary,
+    ) -> impl Iterator<Item = &Expectation> {
+        self.expectations().iter().filter(move |expect| {
+            expect.is_under(profile) && expect.given.iter().all(|it| it.is_certain(summary))
+        })
     }
 
     /// Like [`Scenario::expects`], for an invariant.
     pub fn expects_invariant(&self, profile: &Profile, name: &str, summary: &RunSummary) -> bool {
-        self.expectations().iter().any(|expect| {
-            self.is_in_force(expect, profile, summary)
-                && matches!(&expect.check, Check::ViolatesInvariant(it) if it == name)
-        })
+        self.in_force(profile, summary)
+            .any(|expect| matches!(&expect.check, Check::ViolatesInvariant(it) if it == name))
     }
 
     /// Returns a metric that meets a limit only because it was read at the end of the load, while it was still rising.
     pub fn rising_metric(&self, profile: &Profile, summary: &RunSummary) -> Option<MetricId> {
-        let all = self.expectations().iter();
-        all.filter(|it| it.applies_to(profile) && self.is_in_force(it, profile, summary))
+        self.in_force(profile, summary)
+            .filter(|it| it.applies_to(profile))
             .find_map(|it| match &it.check {
                 Check::Metrics {
                     condition,

@@ -8,6 +8,7 @@
 
 use std::sync::{LazyLock, OnceLock};
 
+use itertools::Itertools;
 use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{Schema, schema_for};
 use serde::de::DeserializeOwned;
@@ -101,8 +102,10 @@ fn adapt_to_toml(schema: &mut Schema) {
             .or_insert(if format == "int64" { 1 << 53 } else { INT_MAX }.into());
     }
     if let Some(Value::String(description)) = schema.get_mut("description") {
-        let paragraphs = description.split("\n\n").map(|it| it.replace('\n', " "));
-        *description = Vec::from_iter(paragraphs).join("\n\n");
+        *description = description
+            .split("\n\n")
+            .map(|it| it.replace('\n', " "))
+            .join("\n\n");
     }
 }
 

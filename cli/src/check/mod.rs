@@ -144,7 +144,7 @@ fn write_folder(
     folder.write(REPORT_FILE, page.as_bytes())?;
     folder.finish(outcome.exit_code())?;
     let scenario = files.iter().find(|(name, _)| name.ends_with(".toml"));
-    Ok(scenario.map(|(name, _)| folder.path().join(name)))
+    Ok(scenario.map(|(name, _)| folder.file(name)))
 }
 
 /// Prints the command that opens the `saved` scenario, or else how to save the counterexample that was shown.
@@ -279,10 +279,9 @@ fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> St
         if WITH_VALUE.contains(&arg.as_str()) {
             args.next();
         } else if !matches!(arg.as_str(), "--quiet" | "-q")
-            && !WITH_VALUE.iter().any(|option| {
-                arg.strip_prefix(option)
-                    .is_some_and(|rest| rest.starts_with('='))
-            })
+            && !arg
+                .split_once('=')
+                .is_some_and(|(option, _)| WITH_VALUE.contains(&option))
         {
             words.push(quoted(&arg));
         }

@@ -32,7 +32,7 @@ impl Results {
             profile: totals.cells[record.cell].profile.clone(),
             settings: totals.cells[record.cell].settings.clone(),
             seed: record.seed,
-            metrics: METRICS.iter().map(|it| record.metric(it.id)).collect(),
+            metrics: record.metrics,
             checks: record.checks,
         };
         notes.extend(plan.scenario.notes(&plan.axes));

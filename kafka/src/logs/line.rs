@@ -433,35 +433,11 @@ pub(crate) fn offset_reset(line: &str) -> Option<Vec<LogEvent>> {
 
 /// Controllers name the broker in the message, and brokers name themselves in its prefix. Other
 /// components use some of the same words.
-fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>> {
+pub(crate) fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>> {
     let broker = writer(line).or_else(|| id_after(line, " broker "));
     Some(Vec::from_iter(
         broker.map(|broker| LogEvent::Broker(broker, kind)),
     ))
-}
-
-pub(crate) fn started(line: &str) -> Option<Vec<LogEvent>> {
-    broker(line, BrokerChangeKind::Started)
-}
-
-pub(crate) fn registered(line: &str) -> Option<Vec<LogEvent>> {
-    broker(line, BrokerChangeKind::Registered)
-}
-
-pub(crate) fn unfenced(line: &str) -> Option<Vec<LogEvent>> {
-    broker(line, BrokerChangeKind::Unfenced)
-}
-
-pub(crate) fn fenced(line: &str) -> Option<Vec<LogEvent>> {
-    broker(line, BrokerChangeKind::Fenced)
-}
-
-pub(crate) fn shuts_down(line: &str) -> Option<Vec<LogEvent>> {
-    broker(line, BrokerChangeKind::ShuttingDown)
-}
-
-pub(crate) fn stopped(line: &str) -> Option<Vec<LogEvent>> {
-    broker(line, BrokerChangeKind::Stopped)
 }
 
 /// A ZooKeeper controller lists the brokers whose sessions ended or began. A bounced broker did both.

@@ -6,8 +6,9 @@
 use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
+use isrlab_protocol::node::BrokerChangeKind::*;
 
-use super::line::{self, LogEvent};
+use super::line::{self, LogEvent, broker};
 
 /// Returns `None` if the line is malformed.
 type Parser = fn(&str) -> Option<Vec<LogEvent>>;
@@ -36,25 +37,39 @@ const EVENTS: &[(&str, Parser)] = &[
     ("[ReplicaFetcherManager on broker ", |_| Some(Vec::new())),
     // A broker starts and stops.
     ("Kafka version", line::version),
-    (" is now STARTING", line::started),
-    (" started (kafka.server.KafkaServer)", line::started),
-    ("Successfully registered broker ", line::registered),
-    ("The broker has been unfenced", line::unfenced),
-    ("Starting controlled shutdown", line::shuts_down),
-    ("Beginning controlled shutdown", line::shuts_down),
-    ("shut down completed", line::stopped),
+    (" is now STARTING", |it| broker(it, Started)),
+    (" started (kafka.server.KafkaServer)", |it| {
+        broker(it, Started)
+    }),
+    ("Successfully registered broker ", |it| {
+        broker(it, Registered)
+    }),
+    ("The broker has been unfenced", |it| broker(it, Unfenced)),
+    ("Starting controlled shutdown", |it| {
+        broker(it, ShuttingDown)
+    }),
+    ("Beginning controlled shutdown", |it| {
+        broker(it, ShuttingDown)
+    }),
+    ("shut down completed", |it| broker(it, Stopped)),
     // The KRaft controller.
     ("Rejecting AlterPartition request from", line::rejected),
     (" has altered ISR for ", line::isr_altered),
     ("artition change for ", line::partition_change),
     ("PartitionRecord for new partition", line::created),
     ("leader election for offline partition", line::offline),
-    ("because its session has timed out", line::fenced),
-    ("to unfence has been granted", line::unfenced),
-    ("Registering a new incarnation", line::registered),
-    ("to shut down has been granted", line::shuts_down),
-    ("granted a controlled shutdown", line::shuts_down),
-    ("granted an immediate shutdown", line::shuts_down),
+    ("because its session has timed out", |it| broker(it, Fenced)),
+    ("to unfence has been granted", |it| broker(it, Unfenced)),
+    ("Registering a new incarnation", |it| broker(it, Registered)),
+    ("to shut down has been granted", |it| {
+        broker(it, ShuttingDown)
+    }),
+    ("granted a controlled shutdown", |it| {
+        broker(it, ShuttingDown)
+    }),
+    ("granted an immediate shutdown", |it| {
+        broker(it, ShuttingDown)
+    }),
     // The ZooKeeper controller.
     ("NewPartition with assigned", line::created),
     (" with state LeaderAndIsr(", line::leader_and_isr),
@@ -65,7 +80,7 @@ const EVENTS: &[(&str, Parser)] = &[
     ("failed to change state for", line::election_failed),
     ("initiated state change for", line::election_failed),
     ("ewly added brokers: ", line::sessions),
-    ("Shutting down broker ", line::shuts_down),
+    ("Shutting down broker ", |it| broker(it, ShuttingDown)),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),
     ("CreateTime: ", |_| Some(Vec::new())),

@@ -259,8 +259,8 @@ fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
                 replicas: group_by(burst, |(_, row)| row.broker)
                     .map(|(broker, rows)| (broker, rows.len() as u64))
                     .collect(),
-                partitions: BTreeSet::from_iter(changes().map(|change| change.partition)).len(),
-                leader_alone: BTreeSet::from_iter(alone.map(|change| change.partition)).len(),
+                partitions: changes().unique_by(|change| change.partition).count(),
+                leader_alone: alone.unique_by(|change| change.partition).count(),
             });
         }
     }

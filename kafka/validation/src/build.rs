@@ -193,6 +193,9 @@ pub(crate) fn all_files(path: &Path) -> Result<Vec<PathBuf>> {
     if !path.is_dir() {
         return Ok(Vec::from_iter(path.is_file().then(|| path.to_owned())));
     }
-    let parts: Result<Vec<_>> = files(path)?.iter().map(|it| all_files(it)).collect();
-    Ok(parts?.concat())
+    files(path)?
+        .iter()
+        .map(|it| all_files(it))
+        .flatten_ok()
+        .collect()
 }

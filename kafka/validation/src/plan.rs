@@ -168,7 +168,6 @@ impl Plan {
         let partitions = topics.flat_map(|(index, topic)| {
             (0..topic.partitions.len()).map(move |number| (index, number))
         });
-        let partitions = Vec::from_iter(partitions);
         let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
         let mut plan = Plan {
             name: scenario.name().to_owned(),
@@ -178,7 +177,7 @@ impl Plan {
             fault_starts,
             written_faults,
             notes: notes(scenario, &spec),
-            partitions,
+            partitions: partitions.collect(),
             checker,
             feature,
             server_properties: server_properties + &for_brokers,
@@ -591,8 +590,7 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
 
 /// Returns the lines for `server.properties`, and the feature level that the scenario sets.
 fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Option<String>)> {
-    let settings = scenario.file().settings.as_ref();
-    let level = settings.and_then(|settings| settings.get::<u32>(ELR_FEATURE));
+    let level = scenario.file().setting::<u32>(ELR_FEATURE);
     let feature = level
         .filter(|_| version.is_at_least(4, 0))
         .map(|level| format!("{ELR_FEATURE}={level}"));

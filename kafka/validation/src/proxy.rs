@@ -111,10 +111,9 @@ fn forward(
             if !is_response {
                 *client_id = parse_client_id(&frame).unwrap_or_default();
             }
-            let client = client_id.clone();
             let _ = sender.send((
                 Message {
-                    client,
+                    client: client_id.clone(),
                     server,
                     is_response,
                     sent: Instant::now(),

@@ -192,7 +192,7 @@ impl<'a> Trigger<'a> {
         ] {
             if !reasons.is_empty() {
                 let evidence = reasons.join("; ");
-                let check = Check::new(CheckKind::Completion, name, Status::NotTested, evidence);
+                let check = Check::not_tested(CheckKind::Completion, name, evidence);
                 record.checks.push(check);
             }
         }

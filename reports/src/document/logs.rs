@@ -304,8 +304,8 @@ impl<'a> View<'a> {
         let mut rows = rows.into_iter().fuse();
         let mut table = TableBuilder::new(title, rows.by_ref().take(self.rows_max));
         columns(&mut table);
-        let more = Some(rows.count()).filter(|&more| more > 0);
-        let note = more.map(|more| {
+        let more = rows.count();
+        let note = (more > 0).then(|| {
             Block::Note(format!(
                 "{}; --format json has all.",
                 counted(more, "more row")

@@ -115,14 +115,8 @@ impl<'a> MetricPlot<'a> {
         estimate: impl Fn(&CellResult) -> Estimate,
         format: &'a dyn Fn(f64) -> String,
     ) -> Self {
-        let profiles = grid.by_profile().into_iter().map(|(profile, cells)| {
-            (
-                BTreeMap::from_iter(cells.iter().map(|cell| (grid.point(cell), estimate(cell)))),
-                profile,
-            )
-        });
         let (mut groups, mut notes) = (Vec::new(), Vec::new());
-        for (values, names) in grouped(profiles) {
+        for (values, names) in grid.by_profile(&estimate) {
             let constant = values
                 .values()
                 .map(|estimate| estimate.value)

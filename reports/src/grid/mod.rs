@@ -2,12 +2,15 @@
 
 mod quantity;
 
+use std::collections::BTreeMap;
+
 use isrlab_runner::stats::Interval;
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::Quantity;
 
+use crate::group::grouped;
 use crate::wording;
 
 /// Without `--plot`, metrics that differ between cells are added up to this number, or one less in a large grid.
@@ -70,9 +73,18 @@ impl<'a> Grid<'a> {
             .collect()
     }
 
-    /// Returns each profile with its cells.
-    pub(crate) fn by_profile(&self) -> Vec<(&'a str, Vec<&'a CellResult>)> {
-        crate::group::grouped(self.results.cells.iter().map(|cell| (&*cell.profile, cell)))
+    /// Returns a value for each point, once for each group of profiles whose values are equal.
+    pub(crate) fn by_profile<T: PartialEq>(
+        &self,
+        value: impl Fn(&CellResult) -> T,
+    ) -> Vec<(BTreeMap<Vec<usize>, T>, Vec<&'a str>)> {
+        let cells = self.results.cells.iter();
+        let points = cells.map(|cell| (&*cell.profile, (self.point(cell), value(cell))));
+        grouped(
+            grouped(points)
+                .into_iter()
+                .map(|(profile, values)| (BTreeMap::from_iter(values), profile)),
+        )
     }
 
     /// Whether one grid takes much of a screen.
@@ -80,22 +92,13 @@ impl<'a> Grid<'a> {
         self.results.plan.points() > 50
     }
 
-    fn differs(&self, metric: Statistic) -> bool {
-        !self
-            .results
-            .cells
-            .iter()
-            .map(|cell| Estimate::of(cell, metric).value)
-            .all_equal()
-    }
-
     /// Returns the metrics of `--plot` and of the expectations, and then the most serious ones that differ between cells.
     pub(crate) fn metrics(&self) -> Vec<Statistic> {
-        let Results { plan, checks, .. } = self.results;
+        let plan = &self.results.plan;
         let is_checked = |kind, name: &str| {
-            checks
-                .iter()
-                .any(|it| it.cell.is_some() && it.check.kind == kind && it.check.name == name)
+            self.results
+                .of_kind(kind)
+                .any(|it| it.cell.is_some() && it.check.name == name)
         };
         let expected = plan
             .scenario
@@ -124,7 +127,12 @@ impl<'a> Grid<'a> {
             if plan.plots.is_empty()
                 && metrics.len() < METRICS_MAX - usize::from(self.is_large())
                 && !metrics.contains(&metric)
-                && self.differs(metric)
+                && !self
+                    .results
+                    .cells
+                    .iter()
+                    .map(|cell| Estimate::of(cell, metric).value)
+                    .all_equal()
             {
                 metrics.push(metric);
             }

@@ -41,8 +41,7 @@ pub(crate) fn describe_fault(
             }
         }
         Hold => {
-            let kind = serde_json::json!(fault.message);
-            let kind = kind.as_str().unwrap_or_default();
+            let kind = fault.message.map_or("", |it| it.name());
             format!("one {kind} message of {subject} is held back")
         }
         RollingRestart => return format!("an operator begins to restart {subject}"),

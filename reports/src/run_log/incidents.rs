@@ -571,10 +571,10 @@ fn explain(
         }
     }
     for end in ends {
-        match end {
-            WaitEnd::SlowConnect => impact.add_reason(Reason::SlowConnect),
-            WaitEnd::Timeout(setting) => impact.add_reason(Reason::Timeout(setting)),
-        }
+        impact.add_reason(match end {
+            WaitEnd::SlowConnect => Reason::SlowConnect,
+            WaitEnd::Timeout(setting) => Reason::Timeout(setting),
+        });
     }
 }
 

@@ -211,12 +211,11 @@ impl RunLog {
             && self.has_room(sent, self.messages.len())
         {
             self.in_flight.insert(message.id, self.messages.len());
-            let (from, to) = (message.from.clone(), message.to.clone());
             self.messages.push(Message {
                 sent,
                 arrived: None,
-                from,
-                to,
+                from: message.from.clone(),
+                to: message.to.clone(),
                 kind,
             });
         }

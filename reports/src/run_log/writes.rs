@@ -62,10 +62,6 @@ impl WriteFilter {
         WriteFilter(vec![PartitionState::default(); partitions])
     }
 
-    fn state(&mut self, partition: PartitionIndex) -> Option<&mut PartitionState> {
-        self.0.get_mut(partition.index())
-    }
-
     fn append(
         &mut self,
         at: SimTime,
@@ -74,7 +70,7 @@ impl WriteFilter {
         batch: Option<Batch>,
     ) -> Option<(PartitionIndex, Write)> {
         let Replica { partition, broker } = replica;
-        let state = self.state(partition)?;
+        let state = &mut self.0[partition];
         let append = Append { at, broker, span };
         if let Some(batch) = batch {
             let pending = state.pending.entry(batch.stream.producer).or_default();
@@ -106,12 +102,12 @@ impl WriteFilter {
             Event::Record(RecordEvent::HighWatermark {
                 replica, offset, ..
             }) => {
-                self.state(replica.partition)?
+                self.0[replica.partition]
                     .high_watermarks
                     .insert(replica.broker, offset);
             }
             Event::Record(RecordEvent::Acknowledged { batch, retries }) => {
-                let state = self.state(batch.stream.partition)?;
+                let state = &mut self.0[batch.stream.partition];
                 let pending = state.pending.get_mut(&batch.stream.producer)?;
                 let own = pending.extract_if(.., |it| it.0 == batch);
                 if retries > 0 {
@@ -135,16 +131,16 @@ impl WriteFilter {
                 ..
             }) => {
                 let partition = batch.stream.partition;
-                let pending = self.state(partition)?.pending.get(&batch.stream.producer)?;
+                let pending = self.0[partition].pending.get(&batch.stream.producer)?;
                 let &(_, append) = pending.iter().find(|it| it.0 == batch)?;
                 return Some((partition, Write::Unrecognised(batch, append)));
             }
             Event::Evidence(Evidence::Stalled { partition, cause }) => {
-                let is_new = self.state(partition)?.stalled_by.replace(cause) != Some(cause);
+                let is_new = self.0[partition].stalled_by.replace(cause) != Some(cause);
                 return is_new.then_some((partition, Write::Stalled(cause)));
             }
             Event::Evidence(Evidence::StatusChanged { partition, status }) => {
-                let state = self.state(partition)?;
+                let state = &mut self.0[partition];
                 let is_stuck = status.removes_added_replica;
                 if !std::mem::replace(&mut state.removes_added_replica, is_stuck) && is_stuck {
                     let cause = Cause::Defect(Defect::StuckReassignment);
@@ -155,7 +151,7 @@ impl WriteFilter {
                 return Some((partition, Write::Evidence(evidence)));
             }
             Event::Evidence(evidence @ Evidence::AssumedReplicated { replica, cause, .. }) => {
-                let assumed = &mut self.state(replica.partition)?.assumed;
+                let assumed = &mut self.0[replica.partition].assumed;
                 if !assumed.contains(&(replica.broker, cause)) {
                     assumed.push((replica.broker, cause));
                     return Some((replica.partition, Write::Evidence(evidence)));
@@ -170,9 +166,9 @@ impl WriteFilter {
                     batch: Batch { stream, .. },
                 }),
             ) => return Some((stream.partition, Write::Evidence(evidence))),
-            Event::Change(Change::Election(it)) => self.state(it.partition)?.last_spans.clear(),
+            Event::Change(Change::Election(it)) => self.0[it.partition].last_spans.clear(),
             Event::Change(Change::Isr(ref it)) => {
-                let state = self.state(it.partition)?;
+                let state = &mut self.0[it.partition];
                 state.assumed.clear();
                 state.stalled_by = None;
             }

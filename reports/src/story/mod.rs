@@ -55,7 +55,7 @@ impl Story {
         checks: &[Check],
         fails_without_faults: bool,
     ) -> Result<Story, RunError> {
-        let spec = (scenario.cluster_spec(profile)).map_err(RunError::refused)?;
+        let spec = scenario.cluster_spec(profile)?;
         let check = checks
             .iter()
             .find(|check| Finding::of(check).as_ref() == Some(finding));

@@ -55,14 +55,14 @@ pub fn write_shrunk(
         markdown::text(&story.headline),
         markdown::text(&story.text()),
         markdown::code_block("mermaid", &story.diagram),
-        markdown::code_block("toml", &file.to_toml().map_err(RunError::refused)?)
+        markdown::code_block("toml", &file.to_toml()?)
     );
     file.about = Some(story.text());
     let files = ShrunkFiles {
         scenario: path.to_owned(),
         page: ShrunkFiles::page_of(path),
         story,
-        toml: file.to_toml().map_err(RunError::refused)?,
+        toml: file.to_toml()?,
     };
     write(&files.scenario, &files.toml)?;
     write(&files.page, &page)?;

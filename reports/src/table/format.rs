@@ -3,7 +3,6 @@
 use std::fmt::{self, Display};
 use std::io::Write;
 
-use isrlab_sim::engine::SimTime;
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::{Serialize, Serializer};
@@ -113,12 +112,6 @@ impl Display for Digits {
         }
         let rounded: f64 = format!("{:.8e}", self.0).parse().map_err(|_| fmt::Error)?;
         write!(f, "{rounded}")
-    }
-}
-
-impl From<SimTime> for Millis {
-    fn from(time: SimTime) -> Self {
-        Millis(time.as_nanos())
     }
 }
 

@@ -261,7 +261,7 @@ pub(crate) fn write_event(
     at: SimTime,
     event: &Event<'_>,
 ) -> Result<(), RunError> {
-    let time_ms = Millis::from(at);
+    let time_ms = Millis(at.as_nanos());
     let place = |index: PartitionIndex| {
         let name = &cell.layout.partitions[index];
         Place {

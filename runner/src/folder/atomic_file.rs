@@ -25,7 +25,7 @@ impl AtomicFile {
     /// # Errors
     /// If the folder does not exist, or if `path` is a folder or a special file. A named pipe would block.
     pub fn create(path: &Path) -> Result<Self, RunError> {
-        let failed = |source| RunError::io("write", path, source);
+        let failed = RunError::io("write", path);
         let folder = path
             .parent()
             .filter(|folder| !folder.as_os_str().is_empty())
@@ -58,7 +58,7 @@ impl AtomicFile {
     /// # Errors
     /// If the file cannot be written or renamed.
     pub fn commit(mut self) -> Result<(), RunError> {
-        let failed = |source| RunError::io("write", &self.path, source);
+        let failed = RunError::io("write", &self.path);
         self.file.flush().map_err(failed)?;
         let renamed = self.temporary.map_or(Ok(()), |it| it.persist(&self.path));
         renamed.map_err(|error| failed(error.error))
@@ -71,7 +71,7 @@ impl AtomicFile {
     pub fn write(path: &Path, content: &[u8]) -> Result<(), RunError> {
         let mut file = AtomicFile::create(path)?;
         file.write_all(content)
-            .map_err(|source| RunError::io("write", path, source))?;
+            .map_err(RunError::io("write", path))?;
         file.commit()
     }
 }

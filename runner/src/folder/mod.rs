@@ -4,7 +4,7 @@ mod atomic_file;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
 use serde::{Deserialize, Serialize};
@@ -146,7 +146,7 @@ impl Folder {
             manifest,
             _lock: lock,
         };
-        let entries = fs::read_dir(path).map_err(|source| RunError::io("list", path, source))?;
+        let entries = fs::read_dir(path).map_err(RunError::io("list", path))?;
         let names = entries
             .flatten()
             .map(|entry| entry.file_name().to_string_lossy().into_owned());
@@ -184,8 +184,7 @@ impl Folder {
         for name in stale {
             let path = folder.file(&name);
             if name.starts_with(RUN_PREFIX) && path.is_dir() {
-                fs::remove_dir_all(&path)
-                    .map_err(|source| RunError::io("remove", &path, source))?;
+                fs::remove_dir_all(&path).map_err(RunError::io("remove", &path))?;
             }
             remove(&path)?;
         }
@@ -218,7 +217,7 @@ impl Folder {
     fn remove_parts(&self) -> Result<(), RunError> {
         match fs::remove_dir_all(self.file(PARTS)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(|source| RunError::io("remove", &self.file(PARTS), source)),
+            removed => removed.map_err(RunError::io("remove", &self.file(PARTS))),
         }
     }
 
@@ -267,7 +266,7 @@ fn remove(file: &Path) -> Result<(), RunError> {
     if fs::symlink_metadata(file).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
         return Ok(());
     }
-    fs::remove_file(file).map_err(|source| RunError::io("remove", file, source))
+    fs::remove_file(file).map_err(RunError::io("remove", file))
 }
 
 /// The size limit for reading a JSON file.
@@ -280,14 +279,14 @@ const JSON_BYTES_MAX: u64 = 256 * 1024 * 1024;
 pub fn open_member(path: &Path) -> Result<Option<File>, RunError> {
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(RunError::io("access", path, source)),
+        Err(source) => Err(RunError::io("access", path)(source)),
         Ok(metadata) if !metadata.is_file() => Err(RunError::refused(format!(
             "{}: is not a regular file, and isrlab writes no others",
             path.display()
         ))),
         Ok(_) => File::open(path)
             .map(Some)
-            .map_err(|source| RunError::io("open", path, source)),
+            .map_err(RunError::io("open", path)),
     }
 }
 
@@ -305,7 +304,7 @@ pub fn checksum(path: &Path) -> Result<Option<u32>, RunError> {
         match file.read(&mut buffer) {
             Ok(0) => return Ok(Some(hasher.finalize())),
             Ok(length) => hasher.update(&buffer[..length]),
-            Err(source) => return Err(RunError::io("read", path, source)),
+            Err(source) => return Err(RunError::io("read", path)(source)),
         }
     }
 }
@@ -322,9 +321,7 @@ pub(crate) fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
             path.display()
         )));
     }
-    fs::read(path)
-        .map(Some)
-        .map_err(|source| RunError::io("read", path, source))
+    fs::read(path).map(Some).map_err(RunError::io("read", path))
 }
 
 /// Creates a temporary file in `folder`. The caller renames it when it is complete.
@@ -339,8 +336,7 @@ fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
 /// Whether a name from a manifest is that of a file in the folder itself. Anyone can edit a
 /// manifest, so its names must not reach files outside the folder.
 pub fn is_plain_name(name: &str) -> bool {
-    let mut components = Path::new(name).components();
-    matches!((components.next(), components.next()), (Some(Component::Normal(part)), None) if part == name)
+    Path::new(name).file_name() == Some(name.as_ref())
 }
 
 #[cfg(test)]

@@ -190,9 +190,8 @@ impl Fuzzer {
             .iter()
             .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
         let thin = results
-            .checks
-            .iter()
-            .filter(|it| it.check.kind == CheckKind::Premise && it.check.name == THIN);
+            .of_kind(CheckKind::Premise)
+            .filter(|it| it.check.name == THIN);
         let runs_thin = thin.map(|it| it.runs).sum();
         results.search = Some(Search {
             runs_as_written: results.runs_finished - runs_thin,

@@ -5,7 +5,7 @@ use isrlab_sim::event::NoObserver;
 use isrlab_sim::summary::ReadAt;
 use itertools::Itertools;
 
-use super::{Margin, Search};
+use super::Search;
 use crate::layout::Layout;
 
 /// Records per second.
@@ -26,11 +26,11 @@ pub(crate) fn reduce_load(search: &mut Search<'_>) {
         };
         let lower = RATES.into_iter().filter(|&rate| rate < limit);
         lower.map(Rate::Events).chain(current).any(|rate| {
-            search.attempt(Margin::Majority, |file| {
+            search.attempt(|file| {
                 let producer = &mut file.producers[index];
                 producer.rate = Some(rate);
                 producer.arrivals = None;
-            }) || search.attempt(Margin::Majority, |file| {
+            }) || search.attempt(|file| {
                 if let Some(arrivals) = &mut file.producers[index].arrivals {
                     arrivals.rate = arrivals.rate.and(Some(rate));
                 }
@@ -114,7 +114,7 @@ pub(crate) fn remove_brokers(search: &mut Search<'_>) {
             let edit = |file: &mut ScenarioFile| map_brokers(file, rest.len(), &new_id);
             match heir {
                 None => search.attempt_with_any_seed(edit),
-                Some(_) => search.attempt(Margin::Majority, edit),
+                Some(_) => search.attempt(edit),
             }
         });
     }

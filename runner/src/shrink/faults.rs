@@ -4,7 +4,7 @@ use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, Node};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Change, Event, Observer};
 
-use super::{Margin, Search};
+use super::Search;
 
 /// Passes that try every pair wait until there are at most this many faults.
 const PAIRED_FAULTS_MAX: usize = 20;
@@ -21,7 +21,7 @@ pub(crate) fn remove(search: &mut Search<'_>) {
 /// Removes two faults together, because one can undo the other.
 pub(crate) fn remove_pairs(search: &mut Search<'_>) {
     while pairs(search).into_iter().any(|(first, second)| {
-        search.attempt(Margin::Majority, |file| {
+        search.attempt(|file| {
             file.faults.remove(second);
             file.faults.remove(first);
         })
@@ -33,7 +33,7 @@ pub(crate) fn merge(search: &mut Search<'_>) {
     while pairs(search).into_iter().any(|(first, second)| {
         let faults = &search.file().faults;
         merged(&faults[first], &faults[second]).is_some_and(|merged| {
-            search.attempt(Margin::Majority, |file| {
+            search.attempt(|file| {
                 file.faults[first] = merged;
                 file.faults.remove(second);
             })
@@ -64,17 +64,19 @@ fn merged(first: &Fault, second: &Fault) -> Option<Fault> {
     (first == second).then_some(first)
 }
 
-/// Records when each fault began, and the broker that it affected.
+/// Collects the start time and the broker of each occurrence of one fault.
 struct Occurrences {
-    by_fault: Vec<Vec<(SimDuration, Option<i32>)>>,
+    fault: usize,
+    starts: Vec<(SimDuration, Option<i32>)>,
 }
 
 impl Observer for Occurrences {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let &Event::Change(Change::FaultStarted { fault, broker, .. }) = event
-            && self.by_fault[fault].len() <= OCCURRENCES_MAX
+            && fault == self.fault
+            && self.starts.len() <= OCCURRENCES_MAX
         {
-            self.by_fault[fault].push((at - SimTime::ZERO, broker));
+            self.starts.push((at - SimTime::ZERO, broker));
         }
     }
 }
@@ -88,12 +90,13 @@ pub(crate) fn pin(search: &mut Search<'_>) {
             continue;
         }
         let mut observer = Occurrences {
-            by_fault: vec![Vec::new(); search.file().faults.len()],
+            fault: index,
+            starts: Vec::new(),
         };
         if search.observe(&mut observer).is_none() {
             return;
         }
-        let occurrences = &observer.by_fault[index];
+        let occurrences = &observer.starts;
         let mut replacements = Vec::new();
         if occurrences.len() <= OCCURRENCES_MAX {
             // At the same instant a timed fault precedes the event that triggered it, so later times
@@ -107,7 +110,7 @@ pub(crate) fn pin(search: &mut Search<'_>) {
             replacements.push(vec![Fault { broker, ..fault }]);
         }
         replacements.into_iter().any(|faults| {
-            search.attempt(Margin::Majority, |file| {
+            search.attempt(|file| {
                 file.faults.splice(index..=index, faults);
             })
         });
@@ -140,7 +143,7 @@ pub(crate) fn make_plain(search: &mut Search<'_>) {
     for index in 0..search.file().faults.len() {
         plainer(&search.file().faults[index], &brokers)
             .into_iter()
-            .any(|fault| search.attempt(Margin::Majority, |file| file.faults[index] = fault));
+            .any(|fault| search.attempt(|file| file.faults[index] = fault));
     }
 }
 

@@ -3,7 +3,7 @@
 use isrlab_scenarios::file::ScenarioFile;
 use toml::Value;
 
-use super::{Margin, Search};
+use super::Search;
 
 /// Keys that always stay, with their content. The default of `acks` depends on the version, and a
 /// broker without `restart.after` keeps its records out of sight.
@@ -26,9 +26,6 @@ const PROMISES: [&str; 6] = [
     "client.version",
 ];
 
-/// The way from the root of the file to a value.
-type Path = Vec<Step>;
-
 #[derive(Clone)]
 enum Step {
     Key(String),
@@ -40,7 +37,7 @@ pub(crate) fn remove(search: &mut Search<'_>) {
     remove_within(search, Vec::new());
 }
 
-fn remove_within(search: &mut Search<'_>, path: Path) {
+fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
     if search.is_exhausted() {
         return;
     }
@@ -88,7 +85,7 @@ fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
     let is_timeout = key.ends_with("timeout.ms") || key == "replica.lag.time.max.ms";
     let factors: &[u64] = if is_timeout { &[1, 3, 6] } else { &[1] };
     factors.iter().any(|&factor| {
-        search.attempt(Margin::Majority, |file| {
+        search.attempt(|file| {
             edit(file, path, |table| table.as_table_mut()?.remove(key));
             file.duration.0 = file.duration.0 * factor;
             for fault in &mut file.faults {
@@ -116,7 +113,7 @@ pub(crate) fn reduce_counts(search: &mut Search<'_>) {
                 Step::Key(key.into()),
             ];
             for reduce in reductions {
-                while search.attempt(Margin::Majority, |file| {
+                while search.attempt(|file| {
                     edit(file, &path, |count| {
                         *count = reduce(count.as_integer()?).into();
                         Some(())

@@ -180,7 +180,7 @@ pub fn shrink(
         profile: profile.clone(),
         finding: finding.clone(),
         checks,
-        runs: oracle.runs(),
+        runs: oracle.runs.get(),
         before: oracle.size,
         after,
         other_seeds,
@@ -273,7 +273,7 @@ fn lower_seed(search: &mut Search<'_>) {
     let current = search.file().seed;
     let seeds = [None].into_iter().chain(SEARCH_SEEDS.map(Some));
     for seed in seeds.take_while(|&seed| seed < current) {
-        if search.attempt(Margin::Majority, |file| file.seed = seed) {
+        if search.attempt(|file| file.seed = seed) {
             return;
         }
     }

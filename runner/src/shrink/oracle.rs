@@ -28,7 +28,7 @@ pub(crate) struct Oracle<'a> {
     /// `min.insync.replicas`, or with only one, would surprise nobody.
     replicas_min: usize,
     guard: Guard,
-    runs: Counter<usize>,
+    pub runs: Counter<usize>,
     virtual_ns: Counter<u64>,
 }
 
@@ -60,12 +60,11 @@ impl<'a> Oracle<'a> {
             )));
         }
         let file = original.file();
-        let settings = file
-            .settings
-            .iter()
-            .map(|all| all.get("min.insync.replicas"));
         let topics = file.topics.iter().map(|topic| topic.min_insync_replicas);
-        let min_isr = settings.chain(topics).flatten().fold(2, u32::max);
+        let min_isr = topics
+            .chain([file.setting("min.insync.replicas")])
+            .flatten()
+            .fold(2, u32::max);
         let mut oracle = Oracle {
             profile,
             finding,
@@ -95,10 +94,6 @@ impl<'a> Oracle<'a> {
 
     pub(crate) fn has_unknown_cause(&self) -> bool {
         matches!(self.guard, Guard::UnknownCause)
-    }
-
-    pub(crate) fn runs(&self) -> usize {
-        self.runs.get()
     }
 
     /// A candidate that cannot be run, or that panics, does not fail in the same way.
@@ -146,7 +141,7 @@ impl<'a> Oracle<'a> {
         if self.control.is_stopped() {
             return None;
         }
-        let runs = self.runs() + 1;
+        let runs = self.runs.get() + 1;
         let virtual_ns = (self.virtual_ns.get()).saturating_add(scenario.duration().as_nanos());
         self.runs.set(runs);
         self.virtual_ns.set(virtual_ns);
@@ -213,11 +208,11 @@ pub(crate) fn measure(
 ) -> Result<(Vec<Check>, Size), RunError> {
     let (checks, summary) = run(scenario, profile, scenario.seed(), Control::default())?;
     let file = scenario.file();
-    let spec = scenario.cluster_spec(profile).map_err(RunError::refused)?;
+    let spec = scenario.cluster_spec(profile)?;
     let size = Size {
         faults: file.faults.len(),
         brokers: spec.brokers.len(),
-        partitions: spec.topics.iter().map(|topic| topic.partitions.len()).sum(),
+        partitions: spec.partitions().count(),
         clients: (file.producers.iter().map(|table| table.count.unwrap_or(1))).sum::<usize>()
             + file.consumers.len()
             + file.mirrors.len()
@@ -235,7 +230,7 @@ fn run(
     seed: u64,
     control: Control<'_>,
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
-    let cell = Cell::new(0, scenario.clone(), profile).map_err(RunError::refused)?;
+    let cell = Cell::new(0, scenario.clone(), profile)?;
     let mut keep_going = |_| !control.is_stopped();
     let simulate = || {
         crate::run(

@@ -100,7 +100,11 @@ impl<'a> Search<'a> {
     }
 
     /// Applies `edit` to the best file, and keeps the result if it is valid and still fails.
-    pub(crate) fn attempt(&mut self, margin: Margin, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
+    pub(crate) fn attempt_with(
+        &mut self,
+        margin: Margin,
+        edit: impl FnOnce(&mut ScenarioFile),
+    ) -> bool {
         if self.is_exhausted() {
             return false;
         }
@@ -126,6 +130,11 @@ impl<'a> Search<'a> {
         true
     }
 
+    /// Tries an edit with the usual margin, [`Margin::Majority`].
+    pub(crate) fn attempt(&mut self, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
+        self.attempt_with(Margin::Majority, edit)
+    }
+
     /// Like [`Search::attempt`], for an edit that changes the random numbers. Their streams depend on
     /// ids and names.
     pub(crate) fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
@@ -135,7 +144,7 @@ impl<'a> Search<'a> {
         let mut seeds = [edited.seed].into_iter().chain(others);
         edited != *self.file()
             && seeds.any(|seed| {
-                self.attempt(Margin::Majority, |file| {
+                self.attempt(|file| {
                     file.clone_from(&edited);
                     file.seed = seed;
                 })
@@ -156,7 +165,7 @@ impl<'a> Search<'a> {
             while end > 0 {
                 let range = end.saturating_sub(size)..end;
                 end = range.start;
-                if self.attempt(Margin::Majority, |file| remove(file, range.clone())) {
+                if self.attempt(|file| remove(file, range.clone())) {
                     length -= range.len();
                 }
             }

@@ -16,7 +16,7 @@ const SLACK_MAX: SimDuration = SimDuration::from_secs(60);
 /// Lengthens the run until [`cut`]. So a change may delay the failure, and a cluster that only
 /// recovers slowly is not mistaken for one that stays broken.
 pub(crate) fn add_slack(search: &mut Search<'_>) {
-    search.attempt(Margin::Majority, |file| {
+    search.attempt(|file| {
         file.duration.0 += file.duration.0.min(SLACK_MAX);
     });
 }
@@ -32,7 +32,7 @@ pub(crate) fn cut(search: &mut Search<'_>) {
         .take_while(|&duration| duration < current + unit)
         .any(|duration| {
             duration == current
-                || search.attempt(Margin::Same, |file| file.duration = duration.into())
+                || search.attempt_with(Margin::Same, |file| file.duration = duration.into())
         });
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn end_earlier(search: &mut Search<'_>) {
         gaps.any(|gap| {
             let length = SimDuration::from_millis(((gap[0] + gap[1]) / 2 - at).as_millis());
             length > SimDuration::ZERO
-                && search.attempt(Margin::Same, |file| file.faults[index].set_length(length))
+                && search.attempt_with(Margin::Same, |file| file.faults[index].set_length(length))
         });
     }
 }
@@ -89,8 +89,9 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
                 fault.map_times(|time| if time == step { target } else { time });
             }
         };
-        search.attempt(Margin::Same, |file| shift(file, step, target))
-            || next.is_none_or(|&next| target < next) && search.attempt(Margin::Same, move_alone)
+        search.attempt_with(Margin::Same, |file| shift(file, step, target))
+            || next.is_none_or(|&next| target < next)
+                && search.attempt_with(Margin::Same, move_alone)
     })
 }
 
@@ -126,7 +127,7 @@ fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
             .take_while(|&unit| round_down(value, unit) != value)
             .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit])
             .any(|rounded| {
-                search.attempt(Margin::Same, |file| {
+                search.attempt_with(Margin::Same, |file| {
                     if let Some(value) = key(&mut file.faults[index]) {
                         *value = rounded;
                     }
@@ -141,7 +142,7 @@ pub(crate) fn widen(search: &mut Search<'_>) {
         for unit in units(search.file()).into_iter().take(3) {
             if !search.is_exhausted() {
                 let step = steps(search.file())[index];
-                search.attempt(Margin::Wider, |file| shift(file, step, step + unit));
+                search.attempt_with(Margin::Wider, |file| shift(file, step, step + unit));
             }
         }
     }

@@ -14,10 +14,7 @@ use crate::file::{Broker, Duration, Machine, ScenarioFile};
 pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSpec>, Problem> {
     let with_defaults = |id| {
         let mut spec = BrokerSpec::new(id);
-        let threads = file
-            .settings
-            .as_ref()
-            .and_then(|it| it.get::<u32>("num.io.threads"));
+        let threads = file.setting::<u32>("num.io.threads");
         set(&mut spec.io_threads, threads);
         if let Some(table) = &file.machine {
             apply_limits(&mut spec.machine, table);

@@ -20,6 +20,7 @@ use crate::expect::{
     Subject,
 };
 use crate::expression::parse;
+use crate::expression::words;
 use crate::file::{Duration, Expect, PartitionChange, ScenarioFile};
 use crate::suggest::{did_you_mean, excerpt};
 
@@ -483,10 +484,6 @@ fn condition<Q: Quantity>(
     }
     let text = text.split_whitespace().join(" ");
     Ok(Condition { text, expression })
-}
-
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
 /// Replaces the help of a problem, if there is a better one.

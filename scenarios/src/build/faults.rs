@@ -266,12 +266,11 @@ impl FaultBuilder<'_> {
         if table.brokers.is_empty() {
             return Ok(self.broker()?.map(Target::One));
         }
-        let all = || blueprint.brokers.iter().map(|broker| broker.id);
         let mut ids = Vec::new();
         for listed in &table.brokers {
             match *listed {
                 ListedBroker::Id(id) => ids.push(id),
-                ListedBroker::All => ids.extend(all()),
+                ListedBroker::All => ids.extend(blueprint.brokers.iter().map(|it| it.id)),
             }
         }
         blueprint.check_assignment(&ids, at.entry("brokers"))?;

@@ -23,10 +23,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     let is_random = table.random_cluster == Some(true);
     let is_safe = table.safe != Some(false);
     let needs_every_copy = if is_random {
-        file.settings
-            .as_ref()
-            .and_then(|settings| settings.get("min.insync.replicas"))
-            == Some(1)
+        file.setting("min.insync.replicas") == Some(1)
     } else {
         spec.effective_min_isrs().any(|minimum| minimum < 2)
     };

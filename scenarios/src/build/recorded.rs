@@ -103,7 +103,7 @@ impl InputFiles {
         }
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
         if let Some(name) = &table.file {
-            let arrivals = self.text(name).and_then(|text| parse_rows(&text));
+            let arrivals = parse_rows(&self.read(name, at, ACCEPTED)?);
             return arrivals.or_else(|error| error.refuse(name, at, ACCEPTED));
         }
         let times = table.times.as_deref().unwrap_or_default();

@@ -17,6 +17,7 @@ use itertools::Itertools;
 use super::claim_name;
 use crate::diagnostic::Problem;
 use crate::document::Location;
+use crate::expression::words;
 use crate::expression::{Comparison, Names, parse, parse_with_comparisons};
 use crate::file::{self, PROFILE_NAMES, Parameter, ProfileName};
 use crate::suggest::{did_you_mean, excerpt};
@@ -99,8 +100,7 @@ pub(crate) fn formula(
     let names = names(&table.parameters, inputs);
     // KAFKA-14112 calls the end offset LEO, for which the closest name would be `lro`.
     let explain_leo = |problem: Problem| {
-        let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-        if words.any(|word| word.eq_ignore_ascii_case("leo")) {
+        if words(text).any(|word| word.eq_ignore_ascii_case("leo")) {
             problem.help("write end_offset for the LEO".to_owned())
         } else {
             problem

@@ -40,7 +40,11 @@ pub(super) fn apply_settings(
         .root
         .zip("share-group", &blueprint.file.share_groups);
     for ((table, at), group) in tables.zip(&mut spec.lag.share_groups) {
-        let rules = rules_of(at, profile)?;
+        let rules = profile.share.ok_or_else(|| {
+            let accepted = versions_with(|version| version.share.is_some()).unwrap_or_default();
+            at.problem(format!("{} has no share groups", profile.name()))
+                .accepted(accepted)
+        })?;
         check_keys(&at.keys(), at, profile)?;
         check_keys(&broker_keys, broker_at, profile)?;
         set_defaults(group, rules, table);
@@ -50,15 +54,6 @@ pub(super) fn apply_settings(
         check_bounds(&group.settings, &table.name, broker, broker_at)?;
     }
     Ok(())
-}
-
-/// Returns the profile's rules. Fails if it has no share groups.
-fn rules_of(at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
-    profile.share.ok_or_else(|| {
-        let accepted = versions_with(|version| version.share.is_some()).unwrap_or_default();
-        at.problem(format!("{} has no share groups", profile.name()))
-            .accepted(accepted)
-    })
 }
 
 /// Whether `key` is a setting of share groups that `rules` lack.
@@ -72,9 +67,7 @@ fn check_keys(keys: &[&str], at: &Location, profile: &Profile) -> Result<(), Pro
     let Some(key) = keys.iter().find(|key| lacks_key(profile.share, key)) else {
         return Ok(());
     };
-    let versions =
-        versions_with(|version| version.share.is_some_and(|rules| rules.has_setting(key)))
-            .unwrap_or_default();
+    let versions = versions_with(|version| !lacks_key(version.share, key)).unwrap_or_default();
     at.refuse(
         key,
         format!("is not a setting of {}", profile.name()),

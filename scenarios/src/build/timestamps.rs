@@ -10,10 +10,10 @@ use isrlab_sim::summary::metric::{Component, Metric};
 use itertools::Itertools;
 
 use super::Blueprint;
-use super::expect::words;
 use super::storage::retention;
 use crate::diagnostic::Problem;
 use crate::document::Location;
+use crate::expression::words;
 use crate::file::{ClusterSettings, Millis, Settings, Topic};
 use crate::versions::versions_with;
 

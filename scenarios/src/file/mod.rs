@@ -214,6 +214,11 @@ impl ScenarioFile {
         })
     }
 
+    /// Returns a value of `[settings]`; `None` if it is absent or of another type.
+    pub fn setting<T: serde::de::DeserializeOwned>(&self, name: &str) -> Option<T> {
+        self.settings.as_ref()?.get(name)
+    }
+
     /// Returns the background, in several lines; may be empty.
     pub fn about(&self) -> &str {
         self.about.as_deref().unwrap_or_default().trim()

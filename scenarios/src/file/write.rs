@@ -126,7 +126,7 @@ impl TomlDocument {
     /// `path` has the keys, separated by slashes: `link/follower`,
     /// `settings/min.insync.replicas`. Nothing happens if the path does not exist.
     pub fn comment(&mut self, path: &str, text: &str) {
-        let lines: Vec<String> = text
+        let lines: String = text
             .lines()
             .map(|line| format!("# {}\n", one_line(line)))
             .collect();
@@ -135,21 +135,16 @@ impl TomlDocument {
 }
 
 /// Puts `lines` above the item at `path` within `parent`. Returns `None` if there is no such item.
-fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
+fn add_comment(parent: &mut Item, path: &str, lines: &str) -> Option<()> {
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
     let item = parent.as_table_mut()?.get_mut(first)?;
     if !rest.is_empty() {
         return add_comment(item, rest, lines);
     }
     if let Some(table) = item.as_table_mut() {
-        table
-            .decor_mut()
-            .set_prefix(format!("\n{}", lines.concat()));
+        table.decor_mut().set_prefix(format!("\n{lines}"));
     } else if let Some(table) = parent.as_table_mut() {
-        table
-            .key_mut(first)?
-            .leaf_decor_mut()
-            .set_prefix(lines.concat());
+        table.key_mut(first)?.leaf_decor_mut().set_prefix(lines);
     }
     Some(())
 }

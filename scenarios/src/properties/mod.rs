@@ -616,13 +616,10 @@ fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> 
 }
 
 /// Lists names after a title; `None` if there are none.
-fn list<'a>(
-    title: &str,
-    names: impl IntoIterator<Item = &'a (impl AsRef<str> + ?Sized + 'a)>,
-) -> Option<String> {
+fn list(title: &str, names: impl IntoIterator<Item: std::fmt::Display>) -> Option<String> {
     // Enough for a real file. It only keeps a wrong file from flooding the terminal.
     const NAMES_MAX: usize = 500;
-    let mut names = names.into_iter().map(AsRef::as_ref);
+    let mut names = names.into_iter();
     let shown = names.by_ref().take(NAMES_MAX).join(", ");
     (!shown.is_empty()).then(|| match names.count() {
         0 => format!("{title}: {shown}"),

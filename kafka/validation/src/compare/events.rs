@@ -34,8 +34,7 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
     let Some(events) = &observed.events else {
         return values;
     };
-    let assigned = spec.partitions();
-    let mut partitions = Vec::from_iter(assigned.map(|it| Partition {
+    let mut partitions = Vec::from_iter(spec.partitions().map(|it| Partition {
         leaders: vec![it.replicas[0]],
         replicas: it.replicas.iter().copied().collect(),
         isr: it.replicas.iter().copied().collect(),

@@ -25,11 +25,9 @@ pub(crate) fn differences<'a>(specs: impl Iterator<Item = &'a ClusterSpec>) -> O
         .map(|((_, name), values)| format!("{name} {}", values.iter().unique().join(" or ")))
         .unique();
     let mut named = differences.by_ref().take(NAMED_MAX).join(", ");
-    named.extend(
-        Some(differences.count())
-            .filter(|&more| more > 0)
-            .map(|more| format!(", and {more} more")),
-    );
+    if let more @ 1.. = differences.count() {
+        named += &format!(", and {more} more");
+    }
     (!named.is_empty()).then(|| format!("These profiles also differ in their clients: {named}."))
 }
 

@@ -2,8 +2,6 @@
 //!
 //! The last key runs across, and the others down.
 
-use std::collections::BTreeMap;
-
 use isrlab_runner::stats::wilson_interval;
 use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic};
 use isrlab_sim::summary::MetricId;
@@ -11,7 +9,6 @@ use itertools::Itertools;
 
 use crate::document::{Block, Section, TableBuilder};
 use crate::grid::{Estimate, Grid, Quantity};
-use crate::group::grouped;
 use crate::human::{count, counted, listed, share};
 use crate::wording;
 
@@ -161,12 +158,7 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
 /// With one key, the groups are the rows of one table.
 fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) -> Vec<Block> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
-    let groups = grouped(grid.by_profile().into_iter().map(|(profile, cells)| {
-        (
-            BTreeMap::from_iter(cells.iter().map(|cell| (grid.point(cell), text(cell)))),
-            profile,
-        )
-    }));
+    let groups = grid.by_profile(text);
     let mut blocks = vec![Block::Note(format!("{title}:"))];
     for groups in groups.chunk_by(|_, _| down.is_empty()) {
         let profiles = listed(groups.iter().flat_map(|(_, profiles)| profiles));

@@ -222,10 +222,7 @@ fn cells_of<'a>(results: &'a Results, totals: &[&CheckTotal]) -> Vec<&'a CellRes
 
 /// Returns each harm with its cells, the most serious first.
 fn harms(results: &Results) -> Vec<Harm<'_>> {
-    let all = results
-        .checks
-        .iter()
-        .filter(|total| total.check.kind == CheckKind::Harm);
+    let all = results.of_kind(CheckKind::Harm);
     let groups = grouped(all.map(|total| (total.check.name.as_str(), total)));
     let mut harms = Vec::from_iter(groups.into_iter().map(|(name, totals)| {
         let row = Headline::of_harm(name);

@@ -59,14 +59,10 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
         clauses.extend(run.summary.too_large.iter().map(|(setting, &count)| {
             format!("{} exceeded {setting}", human::counted(count, "attempt"))
         }));
-        let unhealthy = Some(run.end_of_load().history.health.unhealthy)
-            .filter(|&count| count > 0 && !run.incidents.is_empty());
-        clauses.extend(unhealthy.map(|count| {
-            format!(
-                "{} not healthy at the end",
-                human::counted(count, "partition")
-            )
-        }));
+        let unhealthy = run.end_of_load().history.health.unhealthy;
+        if unhealthy > 0 && !run.incidents.is_empty() {
+            clauses.push(human::counted(unhealthy, "partition") + " not healthy at the end");
+        }
         Vec::from_iter((!clauses.is_empty()).then(|| clauses.join("; ")))
     }));
     blocks.extend(details.cut_at().map(|at| {

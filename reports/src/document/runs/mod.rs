@@ -247,12 +247,7 @@ fn scope(grid: &Grid<'_>) -> String {
 
 /// Tabulates the metrics of a plan without varied keys.
 fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
-    let Results {
-        plan,
-        cells,
-        checks,
-        ..
-    } = grid.results;
+    let Results { plan, cells, .. } = grid.results;
     // Many metrics without a label would swamp the table. checks.csv and the page have their values.
     let (mut asked, unlabelled): (Vec<_>, Vec<_>) = (plan.asked_metrics().into_iter().unique())
         .partition(|it| it.metric().is_some_and(|it| it.label.is_some()));
@@ -260,8 +255,9 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
         asked.extend(unlabelled);
     }
     let is_harm = |name: &str| {
-        let mut all = checks.iter();
-        all.any(|it| it.check.kind == CheckKind::Harm && it.check.name == name)
+        grid.results
+            .of_kind(CheckKind::Harm)
+            .any(|it| it.check.name == name)
     };
     // The time without a leader takes the place of the first shrink, which is usually the end of that time.
     let replaced =

@@ -267,9 +267,7 @@ fn coverage(results: &Results) -> Vec<Block> {
             .sum()
     };
     let kinds = results
-        .checks
-        .iter()
-        .filter(|it| it.check.kind == CheckKind::Probe)
+        .of_kind(CheckKind::Probe)
         .map(|it| it.check.name.as_str());
     let or_none = |names: Vec<&str>| {
         if names.is_empty() {
@@ -332,13 +330,12 @@ fn coverage(results: &Results) -> Vec<Block> {
              --set fuzz.safe=false includes them."
         )));
     }
-    let replaced = Some(file.faults.len()).filter(|&faults| faults > 0);
-    blocks.extend(replaced.map(|faults| {
-        Block::Text(format!(
-            "Random faults replaced the scenario's {}.",
-            counted(faults, "fault")
-        ))
-    }));
+    if !file.faults.is_empty() {
+        let faults = counted(file.faults.len(), "fault");
+        blocks.push(Block::Text(format!(
+            "Random faults replaced the scenario's {faults}."
+        )));
+    }
     blocks
 }
 

@@ -223,9 +223,8 @@ impl Target<'_> {
     /// Draws the target of a reassignment. `first` is the partition's first assignment, and `ever`
     /// has all brokers that other reassignments give it.
     fn assignment(&self, first: &[i32], ever: &[i32], random: &mut Random) -> Vec<i32> {
-        let ids: Vec<i32> = self.spec.brokers.iter().map(|broker| broker.id).collect();
         let mut candidates = ever.to_vec();
-        let new = random.pick(&ids);
+        let new = random.pick(&self.spec.brokers).id;
         if !ever.contains(&new) && ever.len() < REPLICAS_MAX {
             candidates.push(new);
         }
