@@ -287,6 +287,7 @@ impl LinkState {
                 from,
                 to,
                 both_ways,
+                ..
             },
         ) = (effect, &all.first()?.scope)
         else {

@@ -8,9 +8,9 @@ use isrlab_scenarios::printable::one_line;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     BrokerChangeKind, Change, Evaluation, Event, Evidence, Interest, IsrAuthor, Observer,
-    RecordEvent, StepKind,
+    RecordEvent, Scope, StepKind,
 };
-use isrlab_sim::spec::{ClusterSpec, Effect, LinkSet, Node};
+use isrlab_sim::spec::{ClusterSpec, Node};
 use isrlab_sim::summary::RunSummary;
 use serde::Serialize;
 use serde_json::json;
@@ -61,8 +61,8 @@ pub struct Tracer<'a> {
     on_line: &'a mut dyn FnMut(Line),
     /// The filter can match only changes and violations.
     only_changes: bool,
-    /// By fault: the broker that it named when it last started.
-    fault_brokers: Vec<Option<i32>>,
+    /// By fault: the broker that it named when it last started, and the client of its links.
+    fault_brokers: Vec<Vec<i32>>,
     /// The kinds of the events that matched all other parts of the filter.
     pub kinds: BTreeSet<String>,
 }
@@ -81,7 +81,7 @@ impl<'a> Tracer<'a> {
             on_line,
             only_changes: filter.only_changes
                 || !filter.kinds.is_empty() && filter.kinds.iter().all(|kind| is_change(kind)),
-            fault_brokers: vec![None; spec.faults.len()],
+            fault_brokers: vec![Vec::new(); spec.faults.len()],
             kinds: BTreeSet::new(),
         }
     }
@@ -160,8 +160,17 @@ impl Observer for Tracer<'_> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let Event::Change(Change::FaultStarted { fault, broker, .. }) = *event {
-            self.fault_brokers[fault] = broker;
+        if let Event::Change(Change::FaultStarted {
+            fault,
+            broker,
+            ref scope,
+            ..
+        }) = *event
+        {
+            self.fault_brokers[fault] = Vec::from_iter(broker);
+            if let Scope::Links { client, .. } = *scope {
+                self.fault_brokers[fault].extend(client);
+            }
         }
         let is_change = matches!(event, Event::Change(_));
         if !self.filter.window.contains(&at) || self.only_changes && !is_change {
@@ -237,12 +246,7 @@ impl Observer for Tracer<'_> {
                     Event::Change(
                         Change::FaultStarted { fault, .. } | Change::FaultEnded { fault },
                     ) => {
-                        brokers.extend(self.fault_brokers[*fault]);
-                        if let Effect::Links(links, ..) = &self.spec.faults[*fault].effect
-                            && let LinkSet::Connections(Some(Node::Broker(id)), _) = *links
-                        {
-                            brokers.push(id);
-                        }
+                        brokers.extend(&self.fault_brokers[*fault]);
                     }
                     _ => {}
                 }

@@ -18,6 +18,8 @@ pub enum Scope {
         to: Option<Vec<Node>>,
         /// Whether it includes the messages from `to` to `from`.
         both_ways: bool,
+        /// The id of the broker whose own connections these are, if the fault names one.
+        client: Option<i32>,
     },
     /// These partitions, on whichever brokers they are.
     Partitions(Vec<PartitionIndex>),

@@ -285,8 +285,13 @@ impl Cluster {
                     from: Some(from),
                     to: Some(to),
                     both_ways,
+                    client: None,
                 },
                 LinkSet::Connections(client, servers) => Scope::Links {
+                    client: match client {
+                        Some(Node::Broker(id)) => Some(id),
+                        _ => None,
+                    },
                     from: client.map(|it| vec![it]),
                     to: servers.map(|_| ids.into_iter().map(Node::Broker).collect()),
                     both_ways: true,
