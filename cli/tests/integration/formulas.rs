@@ -61,6 +61,7 @@ fn a_violation_names_the_formula_and_the_guarantee() {
     for (scenario, good, bad, property) in [
         ("kafka-14112", MIRROR, "end_offset - lro", "reaches-zero"),
         ("kafka-14112", MIRROR, "lro - end_offset", "never-negative"),
+        ("kafka-14112", MIRROR, "lro - end_offset", "rise-is-real"),
         (
             "kafka-14112",
             MIRROR,

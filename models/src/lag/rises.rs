@@ -9,11 +9,7 @@ use crate::text::or_unknown;
 
 pub(crate) const MONOTONE: PropertyInfo = shared(Property::LagMonotone);
 
-pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
-    "rise-is-real",
-    "without new records, the lag rises only if the backlog rose",
-    MONOTONE.premise,
-);
+pub(crate) const RISE_IS_REAL: PropertyInfo = shared(Property::LagRiseIsReal);
 
 /// The part of a model's state that compares each report with the previous one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

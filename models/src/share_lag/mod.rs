@@ -65,6 +65,7 @@ pub(crate) static CHECK: Check = Check {
             "never-negative",
             "never-understated",
             "start-offset-never-back",
+            "start-offset-in-log",
             "no-record-lost",
             "acquired-until-expiry",
             "count-never-falls",

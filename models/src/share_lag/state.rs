@@ -132,7 +132,7 @@ pub struct ShareLagState {
     pub(crate) log_moves: u32,
     /// Whether each record was ever finished: in a persisted terminal state, deleted from the log, or below a reset offset.
     pub(crate) done: ByOffset<bool>,
-    /// The highest SPSO since the leader read the persisted state.
+    /// The highest SPSO of any leader since the last offset reset.
     pub(crate) start_offset_max: Offset,
     /// The backlog has risen without new records, after `read`.
     pub(crate) backlog_rose_since_read: bool,

@@ -139,8 +139,8 @@ impl ShareLagState {
         if altered {
             self.done.fill(false);
             self.mark_done(0..self.persisted.start_offset.max(self.log_start));
+            self.start_offset_max = 0;
         }
-        self.start_offset_max = 0;
         for batch in state
             .batches()
             .iter()

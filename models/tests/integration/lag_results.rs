@@ -202,21 +202,12 @@ fn more_writes_or_deliveries_give_more_states() {
 
 #[test]
 fn only_kafka_19859_moves_the_start_offset_back_while_a_record_is_in_flight() {
-    use ShareAction::*;
-    let moves_back = |profile| {
-        let model = ShareLag::new(profile, ShareConstants::no_fault(3));
-        let acquired = (0..3).flat_map(|offset| [Produce, Acquire { offset }]);
-        let actions = acquired.chain([
-            MoveLogStart { offset: 2 },
-            Accept { offset: 2 },
-            Expire { offset: 0 },
-            WriteArrives,
-            WriteArrives,
-        ]);
-        let state = actions.fold(model.init_states().remove(0), |state, action| {
-            model.next_state(&state, action).unwrap()
-        });
-        !(model.property("start-offset-never-back").condition)(&model, &state)
-    };
-    assert!(moves_back(ShareProfile::StartOffsetMovesBack) && !moves_back(ShareProfile::Kip1226));
+    let is_violated = ["bug-19859", "kafka-4.4"].map(|profile| {
+        let line =
+            format!("share-lag --profile {profile} --condition deletion --records 3 --writes 1");
+        let cells = results(&line).matrix;
+        let cell = cells.iter().find(|it| it.property == "start-offset-in-log");
+        cell.unwrap().verdict == Verdict::Violated
+    });
+    assert_eq!(is_violated, [true, false]);
 }

@@ -118,7 +118,7 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 18] = {
+const WITH_PREMISE: [Property; 19] = {
     use Property::*;
     [
         LeavesInTime,
@@ -127,6 +127,7 @@ const WITH_PREMISE: [Property; 18] = {
         LagNeverUnderstated,
         LagNeverNegative,
         LagMonotone,
+        LagRiseIsReal,
         LagReachesZero,
         LagNeverOverstated,
         CommitsAcknowledged,

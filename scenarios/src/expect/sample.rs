@@ -21,14 +21,17 @@ isrlab_sim::protocol::quantities! {
         InIsr, "in_isr", Condition, "Partition: `in_isr(2)` says that broker 2 is in the ISR.";
         HasOffset, "has_offset", Condition, "Partition: `has_offset(2)` says that `offset(2)` is known.";
         Offset, "offset", Offset, "Partition: `offset(2)` is `leo(2)` as the leader knows it; unknown without an acting leader, and before the first fetch.";
-        Leo, "leo", Offset, "Partition: `leo(2)` is the log end offset of broker 2. Mirror: the end offset that its formula uses.";
-        Lro, "lro", Offset, "Mirror: the last replicated offset of its formula.";
+        Leo, "leo", Offset, "Partition: `leo(2)` is the log end offset of broker 2.";
         HasReportedLag, "has_reported_lag", Condition, "Mirror or share group: `reported_lag` is known.";
         ReportedLag, "reported_lag", Records, "Mirror or share group: the last reported lag.";
         Backlog, "backlog", Records, "Mirror or share group: the records left to process, or to process again.";
         EndAge, "end_age", Time, "Mirror or share group: the age of the end offset in the report.";
-        StartOffset, "start_offset", Offset, "Share group: the leader's start offset (SPSO).";
-        EndOffset, "end_offset", Offset, "Share group: the leader's end offset (SPEO).";
+        EndOffset, "end_offset", Offset, "Mirror or share group: the end offset from which `reported_lag` was computed, as in `lag.csv`.";
+        Lro, "lro", Offset, "Mirror: the last replicated offset from which it was computed.";
+        StartOffset, "start_offset", Offset, "Share group: the start offset from which it was computed.";
+        DeliveryCompleteCount, "delivery_complete_count", Records, "Share group: the count from which it was computed.";
+        LeaderStartOffset, "leader_start_offset", Offset, "Share group: the leader's start offset (SPSO).";
+        LeaderEndOffset, "leader_end_offset", Offset, "Share group: the leader's end offset (SPEO).";
         InFlight, "in_flight", Records, "Share group: the records from the start offset on whose state the leader knows.";
         PersistedStartOffset, "persisted_start_offset", Offset, "Share group: the share coordinator's start offset.";
         PersistedCount, "persisted_count", Records, "Share group: the share coordinator's delivery complete count.";
@@ -71,16 +74,18 @@ pub(crate) enum Subject {
 
 impl Subject {
     pub(crate) fn quantities(&self) -> Vec<Sampled> {
-        const OF_LAG: &[SampleQuantity] = &[HasReportedLag, ReportedLag, Backlog, EndAge];
+        const OF_LAG: &[SampleQuantity] =
+            &[HasReportedLag, ReportedLag, Backlog, EndAge, EndOffset];
         let plain = match self {
             Subject::Partition { .. } => vec![HighWatermark, IsrSize],
             Subject::Reader {
                 kind: ReaderKind::Mirror,
                 ..
-            } => [&[Leo, Lro], OF_LAG].concat(),
+            } => [OF_LAG, &[Lro]].concat(),
             Subject::Reader { .. } => [
                 OF_LAG,
-                &[StartOffset, EndOffset, InFlight],
+                &[StartOffset, DeliveryCompleteCount],
+                &[LeaderStartOffset, LeaderEndOffset, InFlight],
                 &[PersistedStartOffset, PersistedCount],
             ]
             .concat(),
@@ -179,17 +184,19 @@ fn of_partition(Sampled(quantity, broker): Sampled, sample: &Sample<'_>) -> Opti
 }
 
 fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
-    use LagParts::{Mirror, Share};
+    use LagParts::Share;
     let if_known = |value: i64| (value >= 0).then_some(value);
     match (quantity, sample.parts) {
         (HasReportedLag, _) => Some(sample.reported.is_some().into()),
         (ReportedLag, _) => sample.reported,
         (Backlog, _) => Some(sample.backlog),
         (EndAge, _) => sample.end_age_ms.map(|age| age.as_millis()),
-        (Leo, Mirror { leo, .. }) => leo,
-        (Lro, Mirror { lro, .. }) => lro,
-        (StartOffset, Share { leader, .. }) => Some(leader.start_offset()),
-        (EndOffset, Share { leader, .. }) => Some(leader.end_offset()),
+        (EndOffset, _) => sample.inputs.end_offset,
+        (Lro, _) => sample.inputs.lro,
+        (StartOffset, _) => sample.inputs.start_offset,
+        (DeliveryCompleteCount, _) => sample.inputs.delivery_complete_count,
+        (LeaderStartOffset, Share { leader, .. }) => Some(leader.start_offset()),
+        (LeaderEndOffset, Share { leader, .. }) => Some(leader.end_offset()),
         (InFlight, Share { leader, .. }) => {
             let start = leader.start_offset();
             let runs = leader.runs();

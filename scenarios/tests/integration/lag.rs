@@ -199,7 +199,7 @@ fn errors_list_the_accepted_values() {
             "share-lag-failed-writes",
             "in_flight == 2",
             "lro == 3",
-            "start_offset, end_offset",
+            "end_offset, start_offset",
         ),
         (
             "share-lag-failed-writes",
@@ -257,8 +257,8 @@ fn a_lag_is_compared_with_the_sample_at_that_time() {
         ),
         (
             "persisted_start_offset == 18",
-            "start_offset == 19",
-            "start_offset = 18",
+            "leader_start_offset == 19",
+            "leader_start_offset = 18",
         ),
     ] {
         let verdicts = verdicts(&changed(name, from, to).unwrap());
@@ -344,12 +344,12 @@ members = 2
 that = "the old response does not complete the new write"
 of = "share-group workers"
 at = "250ms"
-holds = "start_offset == 0 && backlog == 1"
+holds = "leader_start_offset == 0 && backlog == 1"
 [[expect]]
 that = "its own response does"
 of = "share-group workers"
 at = "400ms"
-holds = "start_offset == 1 && backlog == 0"
+holds = "leader_start_offset == 1 && backlog == 0"
 "#;
     let scenario = Scenario::parse(text, "altered.toml").unwrap();
     let profile = scenario.profiles()[0].clone();

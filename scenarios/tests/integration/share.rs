@@ -4,7 +4,7 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, LagParts, NoObserver, Observer};
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
-use isrlab_sim::summary::{LagSummary, Outlook, ReadAt};
+use isrlab_sim::summary::{LagSummary, METRICS, MetricId, Outlook, ReadAt, RunSummary};
 
 use crate::outcome::{simulate, spec};
 
@@ -37,7 +37,7 @@ struct Samples {
     reported: Vec<Option<i64>>,
     truth: Vec<i64>,
     acknowledged: u64,
-    dropped: i64,
+    unprocessed: i64,
 }
 
 impl Observer for Samples {
@@ -71,7 +71,7 @@ impl Samples {
         let summary = simulate(&spec, 1, &mut samples);
         let lag = summary.at(ReadAt::EndOfLoad).lag.clone();
         samples.acknowledged = lag.groups.acknowledged;
-        samples.dropped = lag.readers["g"].dropped();
+        samples.unprocessed = lag.readers["g"].unprocessed();
         samples.acquired.dedup();
         samples.reported.dedup();
         samples.truth.dedup();
@@ -91,7 +91,7 @@ fn a_record_is_released_until_it_succeeds_or_reaches_the_delivery_limit() {
         let samples = Samples::of("kafka-4.4", &batch(1), &group);
         let expected = Vec::from_iter((1..=deliveries).map(|count| vec![(0, count)]));
         assert_eq!(samples.acquired, expected, "{times}");
-        assert_eq!(samples.dropped, archived, "{times}");
+        assert_eq!(samples.unprocessed, archived, "{times}");
         assert_eq!(samples.reported.last(), Some(&Some(0)), "{times}");
     }
     let error = parse("kafka-4.4", &batch(1), "release.times = 2").unwrap_err();
@@ -105,8 +105,59 @@ fn records_that_are_processed_twice_after_a_reset_hide_no_archived_record() {
             "release.every = 10\nrelease.times = {times}\nalter.at = ['20s']\nalter.to = [0]"
         );
         let samples = Samples::of("kafka-4.4", &batch(30), &group);
-        assert_eq!(samples.dropped, archived);
+        assert_eq!(samples.unprocessed, archived);
     }
+}
+
+#[test]
+fn a_reset_changes_only_the_unprocessed_records_that_it_delivers() {
+    // The group skips the records 0 to 99, and processes the next 100.
+    let producer = "arrivals = { kind = 'recorded', times = ['5s'], records = [200] }";
+    for (offset, unprocessed) in [(200, 100), (150, 100), (70, 70), (0, 0)] {
+        let group = format!("alter.at = ['2s', '20s']\nalter.to = [100, {offset}]");
+        let samples = Samples::of("kafka-4.4", producer, &group);
+        assert_eq!(samples.unprocessed, unprocessed, "{offset}");
+    }
+}
+
+fn summary_of(producer: &str, group: &str) -> RunSummary {
+    let scenario = parse("kafka-4.4", producer, group).unwrap();
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+    simulate(&spec, 1, &mut Samples::default())
+}
+
+#[test]
+fn a_backlog_of_jobs_that_always_fail_shrinks_without_throughput() {
+    // Five deliveries of 20 ms archive one record, so 1,000 records take about 100 s.
+    let group = "release.every = 1\nrelease.times = 5\nmax.poll.records = 1\nprocess.time = '20ms'";
+    let summary = summary_of(SINGLES, group);
+    let reader = &summary.at(ReadAt::EndOfLoad).lag.readers["g"];
+    let outlook = reader.outlook();
+    assert!(
+        matches!(outlook, Outlook::Shrinks(at) if (100..130).contains(&at.as_secs())),
+        "{outlook:?}"
+    );
+    assert_eq!(reader.backlog.throughput_per_s(), 0.0);
+    assert_eq!(reader.unprocessed() + reader.backlog.records, 1_000);
+}
+
+#[test]
+fn a_release_does_not_end_the_wait_of_a_fetch() {
+    // Each of the four redeliveries waits, and the load ends at 40 s.
+    let backlogs = ["9s", "11s"].map(|wait| {
+        let group = format!("release.every = 1\nrelease.times = 5\nfetch.max.wait.ms = '{wait}'");
+        Samples::of("kafka-4.4", &batch(1), &group).truth.pop()
+    });
+    assert_eq!(backlogs, [Some(0), Some(1)]);
+}
+
+#[test]
+fn rises_have_no_value_if_records_arrive_between_all_reports() {
+    let has_value = ["rate = '20/s'", SINGLES].map(|producer| {
+        let metric = &METRICS[MetricId::ShareLagQuietRises as usize];
+        metric.reading(&summary_of(producer, "")).is_some()
+    });
+    assert_eq!(has_value, [false, true]);
 }
 
 /// The expected deliveries and lags are those of a real Kafka 4.3.1.
@@ -260,7 +311,7 @@ fn a_clean_election_drops_no_records() {
     let fault = "[[fault]]\nname = 'a'\nkind = 'crash'\nbroker = 1\nat = '5s'";
     let samples = Samples::of("kafka-4.4", producer, fault);
     assert!(samples.acknowledged >= 3_000, "{}", samples.acknowledged);
-    assert_eq!(samples.dropped, 0);
+    assert_eq!(samples.unprocessed, 0);
 }
 
 /// The group has finished 100 records that only the old leader had. It skips the next 30.
@@ -274,7 +325,11 @@ fn an_unclean_election_makes_the_lag_negative() {
                   [[fault]]\nname = 'b'\nkind = 'crash'\nbroker = 1\nat = '18s'";
     let samples = Samples::of("kafka-4.4", producer, faults);
     assert_eq!(
-        (samples.acknowledged, samples.dropped, samples.truth.last()),
+        (
+            samples.acknowledged,
+            samples.unprocessed,
+            samples.truth.last()
+        ),
         (100, 30, Some(&0))
     );
     assert!(
@@ -401,7 +456,10 @@ fn a_crash_has_the_same_effect_however_often_lags_are_sampled() {
         let lag = lag_of(&format!(
             "sample.every = '{every}'\n{ONE_OF_THREE}{group}\n{fault}"
         ));
-        (lag.readers["g"].backlog.records, lag.readers["g"].dropped())
+        (
+            lag.readers["g"].backlog.records,
+            lag.readers["g"].unprocessed(),
+        )
     };
     // The group starts while the partition has no leader.
     assert_eq!(

@@ -258,6 +258,12 @@ properties! {
         premise: "a lag is reported while no record arrives",
         applies: |it| it.has_mirror || it.has_share_group,
     }
+    Guarantee LagRiseIsReal {
+        name: "rise-is-real",
+        sentence: "without new records, the lag rises only if the backlog rose",
+        premise: "a lag is reported while no record arrives",
+        applies: |it| it.has_mirror || it.has_share_group,
+    }
     Guarantee LagReachesZero {
         name: "reaches-zero",
         sentence: "the lag becomes 0 when the backlog is gone",
@@ -278,7 +284,7 @@ properties! {
     }
     Guarantee StartOffsetNeverBack {
         name: "start-offset-never-back",
-        sentence: "no write lowers the start offset of a share group's leader",
+        sentence: "only an offset reset lowers the start offset of a share group's leader",
         premise: "the start offset moves",
         applies: |it| it.has_share_group,
     }

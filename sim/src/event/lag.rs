@@ -134,12 +134,8 @@ impl LagSample<'_> {
 pub enum LagParts<'a> {
     /// Several partitions have no common offsets.
     Sum,
-    /// One formula of a mirror.
+    /// A mirror.
     Mirror {
-        /// The end offset that the formula uses. For `last-polled` it is the last polled offset.
-        leo: Option<Offset>,
-        /// The last replicated offset.
-        lro: Option<Offset>,
         /// The number and the state of the partition's task.
         task: (u32, TaskState),
     },
@@ -151,13 +147,12 @@ pub enum LagParts<'a> {
         persisted: StateSummary,
         /// The partition's high watermark.
         high_watermark: Offset,
-        /// The committed records that the partition has lost. New records reuse their offsets.
-        truncated: Offset,
+        /// As [`LagSample::processed`], with the records that reached the delivery limit.
+        finished: u64,
         /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
         described: Option<ShareOffset>,
-        /// The start offset at the group's first fetch. Earlier records are not meant for it.
-        /// An offset reset lowers it by the number of acknowledgements that it undoes.
-        first_offset: Offset,
+        /// The records that left the backlog although no member ever accepted or rejected them.
+        unprocessed: i64,
     },
 }
 

@@ -72,14 +72,17 @@ pub(crate) struct ShareView<'a> {
     /// The log start offset and the high watermark that the group last saw.
     pub log_start: Offset,
     pub high_watermark: Offset,
-    /// The committed records that were truncated from that log.
-    pub truncated: Offset,
-    /// The start offset at the first fetch, less the acknowledgements that offset resets undid.
+    /// The number of this leader's last write that the share coordinator has stored, or 0.
+    pub stored_write: u64,
+    /// The group is not meant to read the records below it. It is the start offset at the first fetch,
+    /// unless an offset reset or a truncation has gone below that.
     pub first_offset: Offset,
     /// It has no start offset, and the next fetch will choose the end of the log.
     pub starts_at_end: bool,
     /// The records that members have accepted or rejected.
     pub acknowledged: u64,
+    /// The same, with those that reached the delivery limit.
+    pub finished: u64,
 }
 
 /// A step of a share group in one partition.
@@ -88,6 +91,14 @@ pub(crate) enum SharePartitionEvent {
     Moved,
     /// An administrator has set the start offset. The leader still has the old state.
     Altered(Offset),
+    /// A new leader has read the persisted state. `old_start` is the start offset of the previous one.
+    FailedOver {
+        old_start: Offset,
+    },
+    /// The log has lost its committed records from this offset on. The view still has the old log.
+    Truncated(Offset),
+    /// A member has accepted or rejected these records.
+    Processed(Range<Offset>),
     WriteSent {
         will_fail: bool,
     },

@@ -29,7 +29,7 @@ pub enum Outlook {
     Steady,
     /// Records arrive faster than they are processed.
     Grows,
-    /// No record has been processed since this time.
+    /// No record has been processed or archived since this time.
     Stuck(SimTime),
     /// A mirror's task has failed, or is stopped while records wait.
     Down(TaskState),
@@ -57,7 +57,7 @@ impl Outlook {
 struct Peak {
     at: SimTime,
     records: i64,
-    processed: u64,
+    finished: u64,
     /// The largest drop below the peak since it was reached, in records.
     fall: i64,
     /// The largest drop before the peak, in records. It is the baseline for the normal drops that
@@ -75,23 +75,21 @@ pub struct Backlog {
     /// The highest value of `records` at any time, also between samples.
     pub records_max: i64,
     /// See [`LagSample::processed`].
-    pub(crate) processed: u64,
+    processed: u64,
+    /// The same, with the records that a share partition archived at the delivery limit. They are progress too.
+    finished: u64,
     /// The position of the oldest unprocessed record: a share partition's start offset, or the
     /// number of records that a mirror has copied.
     pub(crate) oldest: Offset,
-    /// The position at which the reader began.
-    first: Offset,
     /// The position after the newest record.
     end: Offset,
-    /// The committed records that a share partition has lost. `end` no longer counts them.
-    truncated: Offset,
     task: TaskState,
     /// The time that the reader needs for one poll and its records.
     cycle: SimDuration,
     /// The first and the last time at which the reader had records.
     busy: Option<(SimTime, SimTime)>,
     empty_since: SimTime,
-    /// When `processed` last changed, or the backlog last was empty.
+    /// When `finished` last changed, or the backlog last was empty.
     moved_at: SimTime,
     /// The two longest times without progress that have ended since the reader last kept up.
     pauses: [SimDuration; 2],
@@ -117,32 +115,28 @@ pub struct Backlog {
 impl Backlog {
     /// Whether the reader ever had a record to process.
     pub(crate) fn had_records(&self) -> bool {
-        self.records_max > 0 || self.processed > 0
+        self.records_max > 0 || self.finished > 0
     }
 
     /// Adds the sample of a partition.
     pub(super) fn record(&mut self, at: SimTime, sample: &LagSample<'_>, cycle: SimDuration) {
         let copied = sample.processed as Offset;
-        let (oldest, end) = match sample.parts {
+        let (finished, span) = match sample.parts {
             LagParts::Sum => return,
-            LagParts::Mirror { task, .. } => {
+            LagParts::Mirror { task } => {
                 self.task = task.1;
-                (copied, copied + sample.backlog)
+                (sample.processed, copied..copied + sample.backlog)
             }
             LagParts::Share {
                 leader,
                 high_watermark,
-                truncated,
-                first_offset,
+                finished,
                 ..
-            } => {
-                self.first = first_offset;
-                self.truncated = truncated;
-                (leader.start_offset(), high_watermark)
-            }
+            } => (finished, leader.start_offset()..high_watermark),
         };
         self.cycle = cycle;
-        self.add(at, sample.backlog, sample.processed, oldest..end);
+        self.processed = sample.processed;
+        self.add(at, sample.backlog, finished, span);
     }
 
     /// Adds a sample of a consumer, which has not read the last `records` of the `committed` ones.
@@ -158,7 +152,7 @@ impl Backlog {
         self.add(
             at,
             records,
-            self.processed.max(position.max(0) as u64),
+            self.finished.max(position.max(0) as u64),
             position..committed,
         );
     }
@@ -175,41 +169,43 @@ impl Backlog {
 
     /// Adds the sum of the latest samples of all partitions. Its records wait as long as theirs.
     pub(super) fn record_sum<'a>(&mut self, at: SimTime, parts: impl Iterator<Item = &'a Self>) {
-        let (mut records, mut processed, mut wait) = (0, 0, SimDuration::ZERO);
+        let (mut records, mut finished, mut wait) = (0, 0, SimDuration::ZERO);
         self.task = TaskState::Running;
         self.returned = 0;
+        self.processed = 0;
         for part in parts {
             self.returned += part.returned;
+            self.processed += part.processed;
             records += part.records;
-            processed += part.processed;
+            finished += part.finished;
             wait = wait.max(part.wait);
             self.cycle = part.cycle;
             if self.task == TaskState::Running {
                 self.task = part.task;
             }
         }
-        self.update(at, records, processed, wait);
+        self.update(at, records, finished, wait);
     }
 
     /// Adds a sample with a backlog of `records`. `span` holds the new values of `oldest` and
     /// `end`.
-    fn add(&mut self, at: SimTime, records: i64, processed: u64, span: Range<Offset>) {
+    fn add(&mut self, at: SimTime, records: i64, finished: u64, span: Range<Offset>) {
         let wait = self.follow_probe(at, records, &span);
         if span.start < self.oldest {
             let arrived = (span.end - self.end).max(0);
-            let done = processed.saturating_sub(self.processed) as i64;
+            let done = finished.saturating_sub(self.finished) as i64;
             self.returned += (records - (self.records + arrived - done)).max(0);
         }
         self.oldest = span.start;
         self.end = span.end;
-        self.update(at, records, processed, wait);
+        self.update(at, records, finished, wait);
     }
 
-    fn update(&mut self, at: SimTime, records: i64, processed: u64, wait: SimDuration) {
-        if records > 0 || processed > self.processed {
+    fn update(&mut self, at: SimTime, records: i64, finished: u64, wait: SimDuration) {
+        if records > 0 || finished > self.finished {
             self.busy = Some((self.busy.map_or(self.at, |(from, _)| from), at));
         }
-        if self.records == 0 || processed > self.processed {
+        if self.records == 0 || finished > self.finished {
             let ([longest, second], pause) = (self.pauses, self.at - self.moved_at);
             self.pauses = [longest.max(pause), pause.clamp(second, longest)];
             self.moved_at = at;
@@ -236,7 +232,7 @@ impl Backlog {
             self.peak = Peak {
                 at,
                 records,
-                processed,
+                finished,
                 fall: 0,
                 earlier_fall,
             };
@@ -244,9 +240,9 @@ impl Backlog {
         self.peak.fall = self.peak.fall.max(self.peak.records - records);
         self.at = at;
         self.records = records;
-        self.processed = processed;
+        self.finished = finished;
         self.trend.add(at, records - self.returned);
-        self.progress.add(at, processed as i64);
+        self.progress.add(at, finished as i64);
     }
 
     /// Returns the new `wait`, and starts a new probe if the reader has passed the current one.
@@ -290,16 +286,18 @@ impl Backlog {
     /// Returns the records that were processed per second, from the first to the last time at which
     /// the reader had any.
     pub fn throughput_per_s(&self) -> f64 {
-        match self.busy {
-            Some((from, until)) if from < until => self.processed as f64 / seconds(until - from),
-            _ => 0.0,
-        }
+        self.per_busy_second(self.processed)
     }
 
-    /// Returns the records of a share partition that left the backlog although no member accepted or
-    /// rejected them. This is a lower bound, because a record can be accepted twice.
-    pub(crate) fn dropped(&self) -> i64 {
-        (self.end + self.truncated - self.first - self.records - self.processed as i64).max(0)
+    fn finished_per_s(&self) -> f64 {
+        self.per_busy_second(self.finished)
+    }
+
+    fn per_busy_second(&self, records: u64) -> f64 {
+        match self.busy {
+            Some((from, until)) if from < until => records as f64 / seconds(until - from),
+            _ => 0.0,
+        }
     }
 
     /// Returns the change of the backlog at the end of the run, in records per second. It is 0
@@ -315,8 +313,8 @@ impl Backlog {
     /// arrivals since the peak, less the throughput up to the last step.
     fn fall_in_steps(&self) -> Option<f64> {
         let (peak, since, pause) = (self.peak, self.at - self.peak.at, self.pauses[1]);
-        let arrived = self.records - peak.records + (self.processed - peak.processed) as i64;
-        let throughput = self.processed as f64 / seconds(self.moved_at - self.busy?.0);
+        let arrived = self.records - peak.records + (self.finished - peak.finished) as i64;
+        let throughput = self.finished as f64 / seconds(self.moved_at - self.busy?.0);
         let growth = arrived as f64 / seconds(since) - throughput;
         let has_few_steps = self.takes_turns() && pause < since && since < pause * 8;
         (has_few_steps && peak.fall > peak.earlier_fall && growth < -throughput / 10.0)
@@ -400,7 +398,7 @@ impl Backlog {
 
     /// Whether it has more records than the reader processes while one is in flight.
     fn exceeds_in_flight(&self) -> bool {
-        self.records as f64 > self.throughput_per_s() * seconds(self.in_flight_time())
+        self.records as f64 > self.finished_per_s() * seconds(self.in_flight_time())
     }
 
     /// Whether the reader has had no records for a while.
@@ -505,7 +503,7 @@ mod tests {
         let backlog = queue(60, |step| (if step == 1 { 1_000 } else { 0 }, 10));
         let gone = SimTime::from_millis(10_100);
         assert_eq!(backlog.outlook(), Outlook::Gone(gone));
-        assert_eq!(backlog.throughput_per_s().round(), 99.0);
+        assert_eq!(backlog.finished_per_s().round(), 99.0);
     }
 
     #[test]

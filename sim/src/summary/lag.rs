@@ -89,6 +89,8 @@ pub struct PartitionLag {
     pub reported: Option<i64>,
     /// The group coordinator's last response for a share group.
     pub described: Option<ShareOffset>,
+    /// The records that a share group has passed and never processed.
+    pub unprocessed: i64,
     /// The number of a mirror's task, from 0.
     pub task: u32,
 }
@@ -174,8 +176,15 @@ impl ReaderSummary {
             it.reported = sample.reported;
             it.backlog.record(at, sample, cycle);
             match sample.parts {
-                LagParts::Mirror { task, .. } => it.task = task.0,
-                LagParts::Share { described, .. } => it.described = described,
+                LagParts::Mirror { task } => it.task = task.0,
+                LagParts::Share {
+                    described,
+                    unprocessed,
+                    ..
+                } => {
+                    it.described = described;
+                    it.unprocessed = unprocessed;
+                }
                 LagParts::Sum => {}
             }
         }
@@ -183,9 +192,9 @@ impl ReaderSummary {
             .record_sum(at, self.partitions.iter().map(|it| &it.backlog));
     }
 
-    /// Returns the records that a share group has passed and never processed; a lower bound.
-    pub fn dropped(&self) -> i64 {
-        self.partitions.iter().map(|it| it.backlog.dropped()).sum()
+    /// Returns the records that a share group has passed and never processed.
+    pub fn unprocessed(&self) -> i64 {
+        self.partitions.iter().map(|it| it.unprocessed).sum()
     }
 
     /// False for a share group.
@@ -240,6 +249,11 @@ impl ShareCounts {
 }
 
 impl LagCounts {
+    /// Returns `None` unless two consecutive reports had the same end offset.
+    pub(crate) fn tested_rises(self) -> Option<QuietRises> {
+        (self.rises.compared > 0).then_some(self.rises)
+    }
+
     fn record(&mut self, samples: &[LagSample<'_>], total: &LagSample<'_>) {
         self.unknown += samples.iter().filter(|it| it.reported.is_none()).count() as u64;
         self.drained = total.drained;

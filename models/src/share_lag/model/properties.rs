@@ -13,7 +13,7 @@ use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 use crate::text::or_unknown;
 
-const PROPERTIES: [PropertyDef<ShareLag>; 10] = [
+const PROPERTIES: [PropertyDef<ShareLag>; 11] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.rises.last_lag().is_some(),
@@ -65,6 +65,19 @@ const PROPERTIES: [PropertyDef<ShareLag>; 10] = [
         explain: |_, _, state| {
             let (from, to) = (state.start_offset_max, state.start_offset);
             format!("The leader's start offset fell from {from} to {to}.")
+        },
+    },
+    PropertyDef {
+        info: PropertyInfo::guarantee(
+            "start-offset-in-log",
+            "while records are in flight, the leader's start offset is at least the log's",
+            Property::NoRecordSkipped.premise(),
+        ),
+        premise: |_, state| state.start_offset < state.end_offset,
+        holds: |_, state| state.start_offset >= state.log_start.min(state.end_offset),
+        explain: |_, _, state| {
+            let (start, log_start) = (state.start_offset, state.log_start);
+            format!("The leader's start offset is {start}, but the log starts at {log_start}.")
         },
     },
     PropertyDef {

@@ -64,8 +64,18 @@ pub trait ReaderProgress {
 
 impl ReaderProgress for SharePartition {
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
+        self.finished_after_write(0)
+    }
+}
+
+impl SharePartition {
+    /// Returns [`ReaderProgress::finished`] for the time when the writes up to this number have
+    /// succeeded. A leader numbers its writes from 1.
+    pub fn finished_after_write(&self, number: u64) -> impl Iterator<Item = Range<Offset>> {
         let start = self.start_offset();
-        let settled = self.runs().filter(|(_, record)| record.is_settled());
+        let settled = self.runs().filter(move |(_, record)| {
+            record.state.is_terminal() && record.pending.is_none_or(|(write, _)| write <= number)
+        });
         std::iter::once(0..start)
             .chain(settled.map(move |(run, _)| run.first.max(start)..run.last + 1))
     }
@@ -93,6 +103,8 @@ impl LagReport {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::TimeMs;
+    use crate::share::{AcknowledgeBatch, OffsetRange, ShareSettings, ShareState};
 
     /// The records 0 to 2 and 5 are acknowledged.
     struct Reordered;
@@ -123,6 +135,24 @@ mod tests {
             [None, Some(1)].map(|it| Reordered.explained_lag(8, it)),
             [4, 6]
         );
+    }
+
+    #[test]
+    fn a_pending_record_is_finished_only_by_the_write_that_ends_its_deliveries() {
+        let mut leader = SharePartition::new(ShareSettings::default(), 0);
+        leader
+            .initialize(Ok(&ShareState::initialized(0, 0)), 0)
+            .unwrap();
+        leader.acquire(1, 3, &[OffsetRange::new(0, 2)], TimeMs::ZERO);
+        // The member accepts, releases and rejects one record each.
+        let writes = [1, 2, 3].map(|kind| {
+            let offset = Offset::from(kind) - 1;
+            let batch = AcknowledgeBatch::all(offset, offset, kind);
+            leader.acknowledge(1, &[batch]).unwrap().unwrap().number
+        });
+        let finished = writes.map(|it| Vec::from_iter(leader.finished_after_write(it).flatten()));
+        assert_eq!(finished, [vec![0], vec![0], vec![0, 2]]);
+        assert_eq!(leader.backlog_in(0..3), 3);
     }
 
     #[test]

@@ -67,6 +67,7 @@ impl ShareGroup {
             let partition = self.partition(records[0].partition);
             if partition.find_leader(cx) == Some(broker) {
                 done_at = done_at.max(partition.acknowledge(member, records, cx));
+                self.retry(broker, records[0].partition, cx);
             } else {
                 is_stale = true;
             }

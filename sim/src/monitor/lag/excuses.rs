@@ -147,10 +147,11 @@ mod tests {
                 persisted: persisted.summary(),
                 log_start,
                 high_watermark: 10,
-                truncated: 0,
+                stored_write: 0,
                 first_offset: 5,
                 starts_at_end: false,
                 acknowledged: 0,
+                finished: 0,
             };
             excuses.on_event(event, state, 10);
         };

@@ -14,7 +14,7 @@ use crate::properties::lag::{LagReport, ReaderProgress};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::formula::{Formula, MirrorFormula};
 use crate::protocol::{Offset, TimeMs};
-use crate::spec::MirrorSpec;
+use crate::spec::{Gaps, MirrorSpec};
 use crate::view::View;
 
 /// The events so far after which a lag can be wrong.
@@ -78,7 +78,7 @@ impl MirrorRecord {
         first: Offset,
         formulas: &[Formula],
     ) -> Self {
-        let mut backlog = Backlog::new(spec);
+        let mut backlog = Backlog::new(Gaps(spec.gap_every));
         if first > 0 {
             backlog.remove(0..first);
         }
@@ -294,11 +294,7 @@ impl MirrorRecord {
             progress_age_ms: state.lro.map(|lro| TimeMs::from(at) - lro.at),
             rises: reports.rises,
             drained: reports.drained,
-            parts: LagParts::Mirror {
-                leo: state.leo.map(|leo| leo.offset),
-                lro: state.lro.map(|lro| lro.offset),
-                task,
-            },
+            parts: LagParts::Mirror { task },
         }
     }
 }

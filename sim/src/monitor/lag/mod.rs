@@ -9,6 +9,7 @@ mod extremes;
 mod mirror;
 mod reports;
 mod share;
+mod unprocessed;
 
 use std::collections::BTreeSet;
 
@@ -124,7 +125,7 @@ impl Lags {
             let settings = group.settings.with_defects_of(&spec.profile);
             let records = spec.partitions_of(group.topic).zip(0..).map(|(it, index)| {
                 let reader = Reader::Share(ReaderPartition { reader, index });
-                ShareRecord::new(settings, add(PartitionIndex(it), reader), &formulas)
+                ShareRecord::new(group, settings, add(PartitionIndex(it), reader), &formulas)
             });
             lags.share_groups.push(Backlogs::new(records, &formulas));
         }

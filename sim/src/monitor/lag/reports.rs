@@ -54,18 +54,20 @@ impl Reports {
         }
     }
 
-    /// Compares a report with the previous one. Returns its rise, as in [`LagReport::rise_since`].
+    /// Compares a report with the previous one. Returns the counts of that one comparison; `None`
+    /// if the end offset has changed.
     ///
     /// `setbacks` counts the times that the backlog rose without new records, until the inputs were read.
-    pub(super) fn count_rise(&mut self, report: LagReport, setbacks: u64) -> Option<i64> {
+    pub(super) fn count_rise(&mut self, report: LagReport, setbacks: u64) -> Option<QuietRises> {
         let (previous, earlier) = self.previous.replace((report, setbacks))?;
         let rise = report.rise_since(previous)?;
-        self.rises = self.rises.plus(QuietRises {
+        let rise = QuietRises {
             compared: 1,
             count: (rise > 0).into(),
             alone: (rise > 0 && setbacks == earlier).into(),
             max: rise,
-        });
+        };
+        self.rises = self.rises.plus(rise);
         Some(rise)
     }
 
@@ -95,15 +97,22 @@ impl Reports {
         self.judge(property, holds, distance, excuse, round);
     }
 
-    /// Checks that the lag is monotone. A failure is as large as the rise.
+    /// Checks that the lag is monotone, and that a rise is real. A failure is as large as the rise.
     pub(super) fn check_rise(
         &mut self,
-        rise: i64,
+        rise: QuietRises,
         excuse: Option<&'static str>,
         round: &mut Round<'_, '_>,
     ) {
-        let size = Some(rise.unsigned_abs());
-        self.judge(Property::LagMonotone, rise == 0, size, excuse, round);
+        let size = Some(rise.max.unsigned_abs());
+        self.judge(Property::LagMonotone, rise.count == 0, size, excuse, round);
+        self.judge(
+            Property::LagRiseIsReal,
+            rise.alone == 0,
+            size,
+            excuse,
+            round,
+        );
     }
 
     /// As [`Judge::check`]. The guarantees of a run describe the recommended formula, so the others

@@ -1,8 +1,11 @@
 //! The true backlog of a share group's partition, and the guarantees of `isrlab check share-lag`.
 
+use std::ops::Range;
+
 use super::Judge;
 use super::excuses::Excuses;
 use super::reports::{Reports, Round};
+use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
 use crate::event::{LagParts, LagSample};
@@ -14,6 +17,7 @@ use crate::protocol::formula::{Formula, LagInputs};
 use crate::protocol::share::{
     RecordState, ShareOffset, SharePartition, ShareSettings, StateSummary,
 };
+use crate::spec::ShareGroupSpec;
 use crate::view::View;
 
 const BY_VERSION: &str = "not promised for a share group by this version";
@@ -32,6 +36,7 @@ pub(crate) struct ShareRecord {
     pub partition: PartitionIndex,
     settings: ShareSettings,
     excuses: Excuses,
+    unprocessed: Unprocessed,
     writes_in_flight: u32,
     /// When the group coordinator last read the summary, and the true number of completed offsets then.
     summary_read: (SimTime, Offset),
@@ -49,6 +54,22 @@ fn backlog_below(state: ShareView<'_>, end: Offset) -> Offset {
     state.leader.backlog_in(state.log_start..end)
 }
 
+/// The progress of a share partition, as if the leader had the response to each stored write. In the
+/// model, one step stores a write and delivers its response.
+struct Stored<'a>(ShareView<'a>);
+
+impl ReaderProgress for Stored<'_> {
+    fn records(&self, offsets: Range<Offset>) -> i64 {
+        self.0
+            .leader
+            .records(offsets.start.max(self.0.log_start)..offsets.end)
+    }
+
+    fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
+        self.0.leader.finished_after_write(self.0.stored_write)
+    }
+}
+
 /// Returns the first offset from the start offset on that is not in a state that `matches`.
 fn end_of(leader: &SharePartition, matches: fn(RecordState) -> bool) -> Offset {
     let mut end = leader.start_offset();
@@ -64,6 +85,7 @@ fn end_of(leader: &SharePartition, matches: fn(RecordState) -> bool) -> Offset {
 
 impl ShareRecord {
     pub(super) fn new(
+        group: &ShareGroupSpec,
         settings: ShareSettings,
         partition: PartitionIndex,
         formulas: &[Formula],
@@ -72,6 +94,7 @@ impl ShareRecord {
             partition,
             settings,
             excuses: Excuses::new(),
+            unprocessed: Unprocessed::new(group),
             writes_in_flight: 0,
             summary_read: Default::default(),
             setbacks: 0,
@@ -83,13 +106,17 @@ impl ShareRecord {
 
     /// Returns the number of committed records that the group has not finished.
     pub(super) fn backlog(&self, view: &View<'_>, state: ShareView<'_>) -> i64 {
-        if state.starts_at_end {
-            return 0;
-        }
+        state.leader.backlog_in(self.readable(view, state))
+    }
+
+    /// Returns the offsets of the committed records that the group can still read.
+    fn readable(&self, view: &View<'_>, state: ShareView<'_>) -> Range<Offset> {
         let log = view.committed(self.partition);
-        state
-            .leader
-            .backlog_in(log.start.max(state.log_start)..log.end)
+        if state.starts_at_end {
+            log.end..log.end
+        } else {
+            log.start.max(state.log_start)..log.end
+        }
     }
 
     /// `committed` is the highest high watermark of any leader.
@@ -104,6 +131,18 @@ impl ShareRecord {
         self.excuses.on_event(&event, state, committed);
         match event {
             SharePartitionEvent::Moved | SharePartitionEvent::Altered(_) => {}
+            SharePartitionEvent::FailedOver { old_start } => {
+                // The old leader may have passed archived records before their write was stored.
+                let excuse = Some("not promised after a fail-over");
+                let start = leader.start_offset().max(state.log_start);
+                if start < old_start {
+                    judge.check(StartOffsetNeverBack, false, excuse);
+                }
+            }
+            SharePartitionEvent::Processed(offsets) => {
+                self.unprocessed.on_processed(offsets, state)
+            }
+            SharePartitionEvent::Truncated(offset) => self.unprocessed.on_truncated(offset, state),
             SharePartitionEvent::WriteSent { .. } => self.writes_in_flight += 1,
             SharePartitionEvent::WriteReturned => {
                 self.writes_in_flight -= 1;
@@ -159,9 +198,9 @@ impl ShareRecord {
                 leader,
                 persisted: state.persisted,
                 high_watermark: view.committed(self.partition).end,
-                truncated: state.truncated,
+                finished: state.finished,
                 described: self.reported.response,
-                first_offset: state.first_offset,
+                unprocessed: self.unprocessed.count(state, self.readable(view, state)),
             },
         }
     }
@@ -218,10 +257,6 @@ impl ShareRecord {
     fn check_lags(&mut self, summary: StateSummary, state: ShareView<'_>, judge: &mut Judge<'_>) {
         let (end, defect) = (state.high_watermark, self.offset_defect());
         let inputs = LagInputs::of_share(&summary, end);
-        // The share coordinator stores a write before the leader gets the response. So it may
-        // count records that are still in the backlog, which comes from the leader.
-        let pending = state.leader.runs().filter(|(_, it)| it.pending.is_some());
-        let pending: Offset = pending.map(|(run, _)| run.len()).sum();
         let backlog = backlog_below(state, end);
         let setbacks = self.setbacks + self.excuses.rewinds();
         let is_current = self.writes_in_flight == 0 && summary == state.persisted;
@@ -254,7 +289,10 @@ impl ShareRecord {
                 );
             };
             check(LagNeverNegative, lag >= 0);
-            check(LagNeverUnderstated, lag >= backlog - pending);
+            check(
+                LagNeverUnderstated,
+                !Stored(state).is_understated(LagReport { lag, end }),
+            );
             if is_drained {
                 check(LagReachesZero, lag == 0);
             }

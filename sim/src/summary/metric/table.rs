@@ -338,9 +338,9 @@ metrics! {
     MirrorLagProposed14112Unknown, "mirror_lag_proposed_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).unknown), LAG_UNKNOWN;
     MirrorLagProposed14112QuietRises, "mirror_lag_proposed_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagProposed14112QuietRiseMax, "mirror_lag_proposed_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Proposed14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     MirrorLagCorrected14112Last, "mirror_lag_corrected_14112_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| last_lag(s.lag.formula(MirrorFormula::Corrected14112.name())), LAG_LAST;
     MirrorLagCorrected14112Min, "mirror_lag_corrected_14112_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
@@ -354,9 +354,9 @@ metrics! {
     MirrorLagCorrected14112Unknown, "mirror_lag_corrected_14112_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).unknown), LAG_UNKNOWN;
     MirrorLagCorrected14112QuietRises, "mirror_lag_corrected_14112_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagCorrected14112QuietRiseMax, "mirror_lag_corrected_14112_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Corrected14112.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     MirrorLagLastPolledLast, "mirror_lag_last_polled_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| last_lag(s.lag.formula(MirrorFormula::LastPolled.name())), LAG_LAST;
     MirrorLagLastPolledMin, "mirror_lag_last_polled_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
@@ -370,9 +370,9 @@ metrics! {
     MirrorLagLastPolledUnknown, "mirror_lag_last_polled_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).unknown), LAG_UNKNOWN;
     MirrorLagLastPolledQuietRises, "mirror_lag_last_polled_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagLastPolledQuietRiseMax, "mirror_lag_last_polled_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::LastPolled.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     MirrorLagEndOffsetsLast, "mirror_lag_end_offsets_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| last_lag(s.lag.formula(MirrorFormula::EndOffsets.name())), LAG_LAST;
     MirrorLagEndOffsetsMin, "mirror_lag_end_offsets_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
@@ -386,9 +386,9 @@ metrics! {
     MirrorLagEndOffsetsUnknown, "mirror_lag_end_offsets_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).unknown), LAG_UNKNOWN;
     MirrorLagEndOffsetsQuietRises, "mirror_lag_end_offsets_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagEndOffsetsQuietRiseMax, "mirror_lag_end_offsets_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::EndOffsets.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     MirrorLagFlushedLast, "mirror_lag_flushed_last", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| last_lag(s.lag.formula(MirrorFormula::Flushed.name())), LAG_LAST;
     MirrorLagFlushedMin, "mirror_lag_flushed_min", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
@@ -402,9 +402,9 @@ metrics! {
     MirrorLagFlushedUnknown, "mirror_lag_flushed_unknown", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
         |s| count(s.lag.formula(MirrorFormula::Flushed.name()).unknown), LAG_UNKNOWN;
     MirrorLagFlushedQuietRises, "mirror_lag_flushed_quiet_rises", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| count(s.lag.formula(MirrorFormula::Flushed.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.count), LAG_QUIET_RISES;
     MirrorLagFlushedQuietRiseMax, "mirror_lag_flushed_quiet_rise_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRRORED,
-        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.history.mirrors.duplicated),
         "Records that mirrors appended to their targets again, after a retry or a crash.";
@@ -424,9 +424,9 @@ metrics! {
     ShareLagUnknown, "share_lag_unknown", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |s| count(s.lag.formula(ShareFormula::Kip1226.name()).unknown), LAG_UNKNOWN;
     ShareLagQuietRises, "share_lag_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.formula(ShareFormula::Kip1226.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.count), LAG_QUIET_RISES;
     ShareLagQuietRiseMax, "share_lag_quiet_rise_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).rises.max), LAG_QUIET_RISE_MAX;
+        |s| signed(s.lag.formula(ShareFormula::Kip1226.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     ShareLagEndMinusStartLast, "share_lag_end_minus_start_last", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |s| last_lag(s.lag.formula(ShareFormula::EndMinusStart.name())), LAG_LAST;
     ShareLagEndMinusStartBelowMax, "share_lag_end_minus_start_below_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
@@ -434,7 +434,7 @@ metrics! {
     ShareLagEndMinusStartAboveMax, "share_lag_end_minus_start_above_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, SHARED,
         |s| signed(s.lag.formula(ShareFormula::EndMinusStart.name()).above_max), LAG_ABOVE_MAX;
     ShareLagEndMinusStartQuietRises, "share_lag_end_minus_start_quiet_rises", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, SHARED,
-        |s| count(s.lag.formula(ShareFormula::EndMinusStart.name()).rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.formula(ShareFormula::EndMinusStart.name()).tested_rises()?.count), LAG_QUIET_RISES;
     OwnLagLast, "own_lag_last", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
         |s| last_lag(s.lag.own_formulas()), LAG_LAST;
     OwnLagBelowMax, "own_lag_below_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
@@ -442,7 +442,7 @@ metrics! {
     OwnLagAboveMax, "own_lag_above_max", None, Count, Max, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
         |s| signed(s.lag.own_formulas().above_max), LAG_ABOVE_MAX;
     OwnLagQuietRises, "own_lag_quiet_rises", None, Count, Mean, EndOfLoad, OwnFormulas, Unobserved, OWN_LAG,
-        |s| count(s.lag.own_formulas().rises.count), LAG_QUIET_RISES;
+        |s| count(s.lag.own_formulas().tested_rises()?.count), LAG_QUIET_RISES;
     ShareRecordsAcknowledged, "share_records_acknowledged", None, Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.groups.acknowledged),
         "Records that members of share groups have accepted or rejected.";
@@ -493,8 +493,8 @@ metrics! {
         |s| count(s.lag.share_groups().filter(|it| it.outlook().is_behind()).count() as u64),
         "Share groups that are behind at the end.";
     ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| signed(s.lag.share_groups().map(ReaderSummary::dropped).sum()),
-        "Records that share groups passed and never processed, or did not process again after an offset reset.";
+        |s| signed(s.lag.share_groups().map(ReaderSummary::unprocessed).sum()),
+        "Records that share groups passed although no member ever accepted or rejected them.";
     LagRecordsUnread, "lag_records_unread", Some("without a mirror"), Count, Mean, EndOfLoad, Readers, Unobserved, LAG,
         |s| signed(s.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`.";
@@ -510,7 +510,7 @@ const LAG_MAX: &str = "Highest total lag that was reported.";
 const LAG_BELOW_MAX: &str = "Largest amount by which the reported lag was too low, in records.";
 const LAG_ABOVE_MAX: &str = "Largest amount by which the reported lag was too high, in records.";
 const LAG_UNKNOWN: &str = "Checks of a partition in which no lag was reported.";
-const LAG_QUIET_RISES: &str = "Times that a partition's reported lag rose without new records.";
+const LAG_QUIET_RISES: &str = "Times that a partition's reported lag rose without new records; no value if records arrived between all reports.";
 const LAG_QUIET_RISE_MAX: &str =
     "Largest rise of a partition's reported lag without new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::{ClientContext, Partition};
 use crate::engine::SimTime;
+use crate::event::reader::SharePartitionEvent;
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{ShareRecords, ShareResponse};
@@ -150,8 +151,11 @@ impl Partition {
             self.counts.refused += batches.iter().map(|it| it.range.len() as u64).sum::<u64>();
             return cx.now;
         };
-        let finished = batches.iter().filter(|batch| batch.types != [RELEASE]);
-        self.counts.acknowledged += finished.map(|batch| batch.range.len() as u64).sum::<u64>();
+        for batch in batches.iter().filter(|batch| batch.types != [RELEASE]) {
+            self.counts.acknowledged += batch.range.len() as u64;
+            let offsets = batch.range.first..batch.range.last + 1;
+            self.emit(SharePartitionEvent::Processed(offsets), cx);
+        }
         self.send(write, cx);
         self.flush(cx);
         self.last_arrival + self.spec.write_latency

@@ -90,8 +90,8 @@ pub(super) struct Partition {
     persisted: ShareState,
     /// The log of the last leader that the group reached.
     log: Log,
-    /// The committed records that were truncated from that log.
-    truncated: Offset,
+    /// See [`ShareView::stored_write`].
+    stored_write: u64,
     /// The log start offset that `spec.log_starts` has set, only for this group.
     moved_log_start: Offset,
     /// Whether a member has fetched.
@@ -105,6 +105,8 @@ pub(super) struct Partition {
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub counts: ShareCounts,
+    /// See [`ShareView::finished`].
+    finished: u64,
     /// The active faults of writes to the share coordinator.
     pub faults: WriteFaults,
     /// The arrival time of the most recently sent write.
@@ -149,7 +151,7 @@ impl Partition {
                 start: 0,
                 high_watermark: 0,
             },
-            truncated: 0,
+            stored_write: 0,
             moved_log_start: 0,
             has_started: false,
             awaits_reset: false,
@@ -157,6 +159,7 @@ impl Partition {
             cached_offset: None,
             lock_check_at: None,
             counts: ShareCounts::default(),
+            finished: 0,
             faults: WriteFaults::default(),
             last_arrival: SimTime::ZERO,
         };
@@ -191,12 +194,13 @@ impl Partition {
             persisted: self.summary(),
             log_start: self.log_start(),
             high_watermark: self.log.high_watermark,
-            truncated: self.truncated,
+            stored_write: self.stored_write,
             first_offset: self.first_offset,
             starts_at_end: (!self.has_started || self.awaits_reset)
                 && self.persisted.start_offset() == UNINITIALIZED_OFFSET
                 && self.spec.offset_reset == Some(OffsetReset::Latest),
             acknowledged: self.counts.acknowledged,
+            finished: self.finished,
         }
     }
 
@@ -253,7 +257,11 @@ impl Partition {
                 .records
                 .history
                 .difference(self.log.term, leader.term(), end);
-            self.truncated += self.log.high_watermark - difference.map_or(end, |it| it.start);
+            let kept = difference.map_or(end, |it| it.start);
+            if kept < self.log.high_watermark {
+                self.emit(SharePartitionEvent::Truncated(kept), cx);
+                self.first_offset = self.first_offset.min(kept);
+            }
         }
         let log_start = self.log_start();
         self.log = Log {
@@ -297,14 +305,17 @@ impl Partition {
 
     /// Starts a new leader epoch from the persisted state.
     fn take_over(&mut self, cx: &mut ClientContext<'_>) {
+        let old_start = self.leader.start_offset();
         self.leader_epoch += 1;
         self.read_state(cx);
+        self.emit(SharePartitionEvent::FailedOver { old_start }, cx);
     }
 
     /// The leader reads the persisted state.
     fn read_state(&mut self, cx: &mut ClientContext<'_>) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
         self.cached_offset = None;
+        self.stored_write = 0;
         // `SharePartition.startOffsetDuringInitialization`
         let reset_offset = match self.spec.offset_reset {
             Some(OffsetReset::Latest) => self.log.high_watermark,
@@ -329,8 +340,11 @@ impl Partition {
         cx.brokers.len() == 1 || others.any(|it| !cx.environment.network.cannot_fetch(it, leader))
     }
 
-    /// Takes the next step, or postpones it until the leader responds. Returns the broker whose
-    /// waiting fetches may have records now.
+    /// Takes the next step, or postpones it until the leader responds. Returns the broker that
+    /// retries its waiting fetches now.
+    ///
+    /// A completed write causes a retry only if the start offset moves (`SharePartition.rollbackOrProcessStateUpdates`).
+    /// So in an idle partition, a released record is delivered again only after `fetch.max.wait.ms`.
     pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerId> {
         let leader = self
             .find_leader(cx)
@@ -343,6 +357,11 @@ impl Partition {
             }
             _ => true,
         };
+        let before = (
+            self.leader.epochs(),
+            self.leader.start_offset(),
+            self.counts.writes,
+        );
         if is_possible {
             self.trace(step.name(), None, cx);
             self.step(step, cx);
@@ -350,7 +369,13 @@ impl Partition {
             self.timers.add(cx.now + RETRY_BACKOFF, step);
         }
         self.flush(cx);
-        leader
+        // Only an expired lock sends a write here.
+        let after = (
+            self.leader.epochs(),
+            self.leader.start_offset(),
+            self.counts.writes,
+        );
+        leader.filter(|_| before != after)
     }
 
     fn step(&mut self, step: Step, cx: &mut ClientContext<'_>) {
@@ -398,10 +423,7 @@ impl Partition {
                 self.persisted.alter(offset);
                 self.emit(SharePartitionEvent::Altered(offset), cx);
                 self.read_state(cx);
-                // Only acknowledgements of records below the new start offset still count.
-                let passed = self.leader.start_offset() + self.truncated;
-                let acknowledged = self.counts.acknowledged as Offset;
-                self.first_offset = self.first_offset.min(passed - acknowledged);
+                self.first_offset = self.first_offset.min(offset.max(self.log_start()));
             }
         }
     }
@@ -412,13 +434,15 @@ impl Partition {
         write: &StateWrite,
         failure: Option<WriteFault>,
     ) -> Option<PersisterError> {
-        let mut apply = || self.persisted.write(write, self.spec.settings.rules).err();
-        let unavailable = Some(PersisterError::CoordinatorNotAvailable);
-        match failure {
-            None => apply(),
-            Some(WriteFault::Fails) => unavailable,
-            Some(_) => apply().or(unavailable),
+        let unavailable = failure.map(|_| PersisterError::CoordinatorNotAvailable);
+        if matches!(failure, Some(WriteFault::Fails)) {
+            return unavailable;
         }
+        let error = self.persisted.write(write, self.spec.settings.rules).err();
+        if error.is_none() {
+            self.stored_write = write.number;
+        }
+        error.or(unavailable)
     }
 
     /// Passes the result of a write to the leader, and returns true.
@@ -459,6 +483,11 @@ impl Partition {
     /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
     fn send(&mut self, write: StateWrite, cx: &mut ClientContext<'_>) {
         self.counts.writes += 1;
+        for batch in &write.batches {
+            if batch.state.is_terminal() && batch.range.first >= write.start_offset {
+                self.finished += batch.range.len() as u64;
+            }
+        }
         let (failure, extra) = (self.faults.failure(), self.faults.extra());
         let will_fail = failure.is_some();
         self.emit(SharePartitionEvent::WriteSent { will_fail }, cx);

@@ -1,0 +1,67 @@
+//! Counts the records that a share partition has passed although no member accepted or rejected them.
+//!
+//! Such a record reached the delivery limit, was deleted or truncated, or was skipped by an offset reset.
+
+use std::ops::Range;
+
+use super::backlog::Backlog;
+use crate::event::reader::ShareView;
+use crate::properties::lag::ReaderProgress;
+use crate::protocol::Offset;
+use crate::spec::{Gaps, ShareGroupSpec};
+
+#[derive(Clone, Debug)]
+pub(super) struct Unprocessed {
+    /// The records that are neither processed nor counted in `closed`.
+    open: Backlog,
+    /// The unprocessed records that can never be delivered again. Only their number is kept, which bounds the memory.
+    closed: i64,
+    /// The lowest target of any offset reset.
+    reset_min: Offset,
+}
+
+impl Unprocessed {
+    pub(super) fn new(group: &ShareGroupSpec) -> Self {
+        let resets = group.alterations.iter().map(|&(_, offset)| offset);
+        Unprocessed {
+            open: Backlog::new(Gaps(None)),
+            closed: 0,
+            reset_min: resets.min().unwrap_or(Offset::MAX),
+        }
+    }
+
+    pub(super) fn on_processed(&mut self, offsets: Range<Offset>, state: ShareView<'_>) {
+        self.open.remove(offsets);
+        // A member can still hold deleted records below the start offset.
+        if let Some((oldest, _)) = state.leader.runs().next() {
+            let needed = oldest.first.min(state.persisted.start_offset);
+            self.close(state.first_offset..needed.min(self.reset_min));
+        }
+    }
+
+    /// New records will reuse the offsets from `offset` on.
+    pub(super) fn on_truncated(&mut self, offset: Offset, state: ShareView<'_>) {
+        self.close(offset.max(state.first_offset)..state.high_watermark);
+        self.open.restore_from(offset);
+    }
+
+    fn close(&mut self, offsets: Range<Offset>) {
+        if !offsets.is_empty() {
+            self.closed += self.open.backlog_in(offsets.clone());
+            self.open.remove(offsets);
+        }
+    }
+
+    /// `log` has the offsets of the committed records that the group can still read.
+    pub(super) fn count(&self, state: ShareView<'_>, log: Range<Offset>) -> i64 {
+        let open_in = |start: Offset, end: Offset| {
+            self.open
+                .backlog_in(start.max(state.first_offset)..end.min(log.end))
+        };
+        let finished = state.leader.finished();
+        let passed: i64 = finished
+            .map(|it| open_in(it.start.max(log.start), it.end))
+            .sum();
+        self.closed + open_in(0, log.start) + passed
+    }
+}
