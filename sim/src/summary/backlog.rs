@@ -108,7 +108,7 @@ pub struct Backlog {
     /// so `trend` omits them.
     returned: i64,
     trend: Trend,
-    /// The values of `processed`, in the same buckets as `trend`.
+    /// The values of `finished`, in the same buckets as `trend`.
     progress: Trend,
 }
 

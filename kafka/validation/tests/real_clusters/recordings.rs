@@ -215,6 +215,7 @@ fn samples_of_the_slow_folders_have_their_stored_rows() {
         ("faults", "small-requests-0.10.2.2-1"),
         ("faults", "mirror-restarts-4.3.2-1"),
         ("faults", "share-lag-4.4.0-1"),
+        ("faults", "share-release-4.4.0-1"),
         ("faults", "timestamps-4.4.0-1"),
         ("capacity", "reassign"),
         ("kafka-3.9", "kill-restart-at-once-1"),
