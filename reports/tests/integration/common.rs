@@ -337,7 +337,6 @@ pub(crate) fn summary() -> RunSummary {
         history: Findings {
             health,
             latency,
-            latency_by_acks: vec![(Acks::Leader, latency)],
             ..Findings::default()
         },
         exercised: Exercised {

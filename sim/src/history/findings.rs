@@ -28,8 +28,6 @@ pub struct Findings {
     pub duplicates: Vec<Duplicate>,
     /// From `send` to the acknowledgement, for each record. Long waits of failed and pending records count too.
     pub latency: LatencyQuantiles,
-    /// The same for each `acks` setting that has any.
-    pub latency_by_acks: Vec<(Acks, LatencyQuantiles)>,
     /// The latencies if failed and pending records wait forever (`u64::MAX`); `None` without such records.
     pub latency_at_worst: Option<LatencyQuantiles>,
     /// The waits of records, and the periods in which they were late.

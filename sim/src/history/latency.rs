@@ -3,7 +3,6 @@
 //! The crate `hdrhistogram` gives the same values, and a test compares the two. But it allocates and scans
 //! every bucket up to the longest latency, which slows down the short runs of `isrlab fuzz`.
 
-use super::acks_log::ACKS;
 use crate::engine::SimDuration;
 use crate::protocol::Acks;
 
@@ -158,12 +157,12 @@ impl LatencyRecorder {
     }
 }
 
-/// The times from `send` to the producer's callback, indexed by `acks` in the order of `ACKS`.
+/// The times from `send` to the producer's callback. Those of acknowledged records are indexed by `acks`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Latencies {
-    pub acknowledged: [LatencyRecorder; ACKS.len()],
+    pub acknowledged: [LatencyRecorder; Acks::ALL.len()],
     /// The long latencies of records that failed or are pending.
-    pub unacknowledged: [LatencyRecorder; ACKS.len()],
+    pub unacknowledged: LatencyRecorder,
 }
 
 impl Latencies {
@@ -183,7 +182,8 @@ impl Latencies {
     ) {
         let slowest_ns = self.acknowledged[acks as usize].max_ns();
         if latency > limit || (1..latency.as_nanos()).contains(&slowest_ns) {
-            self.unacknowledged[acks as usize].record(latency.as_nanos(), records.into());
+            self.unacknowledged
+                .record(latency.as_nanos(), records.into());
         }
     }
 }

@@ -201,15 +201,23 @@ fn the_error_has_name_code_and_range() {
         (
             TimestampRules::Proposed3026,
             "TimestampExceededThresholdException",
-            None,
+            "TIMESTAMP_EXCEEDED_THRESHOLD",
         ),
-        (TimestampRules::V0_10, "InvalidTimestampException", Some(32)),
-        (TimestampRules::V4_0, "RecordValidationException", Some(32)),
+        (
+            TimestampRules::V0_10,
+            "InvalidTimestampException",
+            "INVALID_TIMESTAMP",
+        ),
+        (
+            TimestampRules::V4_0,
+            "RecordValidationException",
+            "INVALID_TIMESTAMP",
+        ),
     ];
     for (rules, exception, code) in expected {
         let error = error(rules);
         assert_eq!(
-            (error.exception(), error.produce_error().kafka_code()),
+            (error.exception(), error.produce_error().name()),
             (exception, code)
         );
         assert_eq!(

@@ -19,8 +19,6 @@ pub struct ShareOffset {
     pub leader_epoch: i32,
     /// In records, or [`UNKNOWN_LAG`].
     pub lag: i64,
-    /// Kafka's error code; 0: none.
-    pub error_code: i16,
 }
 
 /// Builds the response for one partition. `end_offset` is read *after* the summary; for a
@@ -34,13 +32,11 @@ pub fn share_offset(
             start_offset: summary.start_offset,
             leader_epoch: summary.leader_epoch,
             lag: end_offset.map_or(UNKNOWN_LAG, |end| lag_of(&summary, end)),
-            error_code: 0,
         },
-        Err(error) => ShareOffset {
+        Err(_) => ShareOffset {
             start_offset: UNINITIALIZED_OFFSET,
             leader_epoch: 0,
             lag: UNKNOWN_LAG,
-            error_code: error.code(),
         },
     }
 }

@@ -17,7 +17,6 @@ mod partition;
 mod persister;
 mod record;
 mod rules;
-pub mod wire;
 
 pub use acknowledge::AcknowledgeBatch;
 pub use acquire::AcquiredRange;

@@ -11,7 +11,6 @@ pub(super) struct Index {
     pub leaderless: PartitionSet,
     /// Partitions that are not led by their first replica.
     pub imbalanced: PartitionSet,
-    pub reassigning: PartitionSet,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -62,7 +61,6 @@ impl Index {
         }
         self.leaderless.set(partition, new.leader.is_none());
         self.imbalanced.set(partition, !new.has_preferred_leader());
-        self.reassigning.set(partition, new.is_reassigning());
     }
 
     /// Removes a deleted partition from the indexes. `old` is its last state.

@@ -89,7 +89,8 @@ impl KraftController {
 
     /// The partitions whose reassignment has not ended.
     pub fn reassigning(&self) -> impl Iterator<Item = PartitionIndex> {
-        self.index.reassigning.iter()
+        PartitionIndex::enumerate(&self.partitions)
+            .filter_map(|(index, it)| it.state.is_reassigning().then_some(index))
     }
 
     pub(super) fn check_assignment(&self, replicas: &[BrokerId]) -> Result<(), ControllerError> {
