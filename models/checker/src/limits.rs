@@ -24,6 +24,14 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// Returns these limits with the time that is left of a timeout that began at `started`.
+    pub fn remaining(&self, started: Instant) -> Self {
+        Limits {
+            timeout: self.timeout.map(|it| it.saturating_sub(started.elapsed())),
+            ..self.clone()
+        }
+    }
+
     /// Returns the limit that a search has reached, other than `max_states`.
     pub fn reached(&self, started: Instant) -> Option<StopReason> {
         if self

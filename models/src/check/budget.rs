@@ -51,14 +51,7 @@ impl<'a> Budget<'a> {
 
     /// Searches a model with stateright, in the time that is left.
     pub(crate) fn search(&self, model: &impl Describe) -> Report {
-        let timeout = self
-            .limits
-            .timeout
-            .map(|total| total.saturating_sub(self.started.elapsed()));
-        let limits = Limits {
-            timeout,
-            ..self.limits.clone()
-        };
+        let limits = self.limits.remaining(self.started);
         check(model, &limits, &mut |states| self.report(states))
     }
 

@@ -56,11 +56,7 @@ impl Comparison {
     }
 }
 
-impl serde::Serialize for Comparison {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
+isrlab_sim::protocol::serialize_as! { Comparison: |it| it.to_string(); }
 
 /// Returns the rows of all tables.
 pub fn table() -> Vec<ExpectedResult> {

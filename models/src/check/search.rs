@@ -65,17 +65,7 @@ impl<'a> Search<'a> {
         let limits = &self.request.limits;
         let started = self.started;
         let search = |index: usize, states: &AtomicU64| {
-            let timeout = limits
-                .timeout
-                .map(|total| total.saturating_sub(started.elapsed()));
-            let result = search(
-                &items[index],
-                &Limits {
-                    timeout,
-                    ..limits.clone()
-                },
-                states,
-            );
+            let result = search(&items[index], &limits.remaining(started), states);
             release_memory();
             result
         };

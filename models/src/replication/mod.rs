@@ -39,11 +39,7 @@ pub(crate) static CHECK: Check = Check {
     parameters: &[
         Parameter::names(
             "profile",
-            || {
-                ReplicationProfile::ALL
-                    .map(ReplicationProfile::name)
-                    .to_vec()
-            },
+            || ReplicationProfile::NAMES.to_vec(),
             "Check only this profile; repeatable",
         )
         .covering(ReplicationProfile::covering),

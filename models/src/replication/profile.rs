@@ -2,7 +2,7 @@
 
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::Profile;
-use strum::IntoStaticStr;
+use isrlab_sim::protocol::named_enum;
 
 /// The condition under which a leader trusts a follower's fetch offset.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -48,36 +48,23 @@ pub struct Rules {
     pub handles_out_of_range: bool,
 }
 
-/// A generation of the protocol.
-#[derive(Clone, Copy, Debug, PartialEq, IntoStaticStr)]
-pub enum ReplicationProfile {
-    /// Before 0.11: a follower truncates to its own high watermark.
-    #[strum(serialize = "truncate-to-hw")]
-    TruncateToHw,
-    /// KIP-101 (0.11): ask the leader for the end of the latest epoch.
-    #[strum(serialize = "kip-101")]
-    Kip101,
-    /// KIP-279 (2.0): truncate to the last shared record.
-    #[strum(serialize = "kip-279")]
-    Kip279,
-    /// KIP-320 as first drafted: truncate when a fetch shows the need.
-    #[strum(serialize = "kip-320-first-try")]
-    Kip320FirstTry,
-    /// KIP-320 (2.1): every exchange is fenced by the leader epoch.
-    #[strum(serialize = "kip-320")]
-    Kip320,
+named_enum! {
+    /// A generation of the protocol.
+    pub enum ReplicationProfile: "profile" {
+        /// Before 0.11: a follower truncates to its own high watermark.
+        TruncateToHw = "truncate-to-hw",
+        /// KIP-101 (0.11): ask the leader for the end of the latest epoch.
+        Kip101 = "kip-101",
+        /// KIP-279 (2.0): truncate to the last shared record.
+        Kip279 = "kip-279",
+        /// KIP-320 as first drafted: truncate when a fetch shows the need.
+        Kip320FirstTry = "kip-320-first-try",
+        /// KIP-320 (2.1): every exchange is fenced by the leader epoch.
+        Kip320 = "kip-320",
+    }
 }
 
 impl ReplicationProfile {
-    /// Oldest first.
-    pub const ALL: [Self; 5] = [
-        Self::TruncateToHw,
-        Self::Kip101,
-        Self::Kip279,
-        Self::Kip320FirstTry,
-        Self::Kip320,
-    ];
-
     /// Returns the name of the one with the truncation of a simulator's profile.
     pub(super) fn covering(profile: Profile) -> Option<&'static str> {
         let covering = match profile.follower_truncation {
@@ -89,11 +76,6 @@ impl ReplicationProfile {
             FollowerTruncation::InFetch => return None,
         };
         Some(covering.name())
-    }
-
-    /// Returns the name that `--profile` takes.
-    pub fn name(self) -> &'static str {
-        self.into()
     }
 
     /// Returns the rules as in the specification, so without [`Rules::handles_out_of_range`].

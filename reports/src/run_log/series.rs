@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{
-    BatchOutcome, FULL, LagSample, PartitionIndex, Resource, TimestampCheck, Utilisation,
-};
+use isrlab_sim::event::{FULL, LagSample, PartitionIndex, Resource, TimestampCheck, Utilisation};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::clock_ms;
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
@@ -152,8 +150,8 @@ impl Series {
             };
             let sent_ms = error(record.timestamp);
             let (stored_ms, is_rejected) = match check.outcome {
-                BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), false),
-                BatchOutcome::Rejected(_) => (None, true),
+                Ok(stored) => (error(stored.timestamp(record)), false),
+                Err(_) => (None, true),
             };
             series.rejected += u64::from(is_rejected);
             let [sent, stored] = [sent_ms, stored_ms].map(|it| it.map(|ms| ms as f64));

@@ -2,7 +2,7 @@
 
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{BatchOutcome, Event, PartitionIndex, TimestampCheck};
+use isrlab_sim::event::{Event, PartitionIndex, TimestampCheck};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use isrlab_sim::spec::ClusterSpec;
@@ -374,8 +374,8 @@ fn write_timestamps(
     check: &TimestampCheck<'_>,
 ) -> Result<(), RunError> {
     let (outcome, stored, error) = match check.outcome {
-        BatchOutcome::Appended(stored) => ("appended", Some(stored), None),
-        BatchOutcome::Rejected(error) => ("rejected", None, Some(error)),
+        Ok(stored) => ("appended", Some(stored), None),
+        Err(error) => ("rejected", None, Some(error)),
     };
     let policy = &check.policy.to_string();
     let if_set = |timestamp: TimeMs| (timestamp != NO_TIMESTAMP).then_some(timestamp.as_millis());

@@ -3,39 +3,30 @@
 //! Every value is an `i64`. A condition is 0 or 1, and a time is in the unit of the clock. The
 //! scenario loader parses the text and checks the units.
 
-use std::fmt;
-
 /// The type of a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
 pub enum Unit {
     /// 1 for true, 0 for false.
+    #[strum(to_string = "a condition")]
     Condition,
     /// A constant without a unit. It takes the unit of what it is combined with.
+    #[strum(to_string = "a number")]
     Number,
     /// A duration, in units of [`Quantity::TICK_NS`].
+    #[strum(to_string = "a duration")]
     Time,
     /// A position in a log; −1 if it is unknown.
+    #[strum(to_string = "an offset")]
     Offset,
     /// A distance between two offsets.
+    #[strum(to_string = "a number of records")]
     Records,
     /// A number of replicas or faults, a broker id or an epoch.
+    #[strum(to_string = "a count")]
     Count,
     /// Millionths per second.
+    #[strum(to_string = "a rate")]
     Rate,
-}
-
-impl fmt::Display for Unit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Unit::Condition => "a condition",
-            Unit::Number => "a number",
-            Unit::Time => "a duration",
-            Unit::Offset => "an offset",
-            Unit::Records => "a number of records",
-            Unit::Count => "a count",
-            Unit::Rate => "a rate",
-        })
-    }
 }
 
 /// A value that an expression can read.
@@ -53,20 +44,10 @@ macro_rules! quantities {
     ($(#[$meta:meta])* pub enum $enum:ident {
         $($variant:ident, $name:literal, $unit:ident, $description:literal;)*
     }) => {
-        $crate::named_enum! {
+        $crate::described_enum! {
             $(#[$meta])*
-            pub enum $enum: "quantity" {
-                $(#[doc = $description] $variant = $name,)*
-            }
-        }
-
-        impl $enum {
-            /// Describes it in full sentences, as Markdown.
-            pub const fn description(self) -> &'static str {
-                match self {
-                    $($enum::$variant => $description,)*
-                }
-            }
+            pub enum $enum: "quantity";
+            $($variant, $name, $description;)*
         }
 
         impl $crate::expression::Quantity for $enum {

@@ -251,8 +251,4 @@ impl Formula {
     }
 }
 
-impl serde::Serialize for Formula {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
-    }
-}
+serialize_as! { Formula: |formula| formula.name(); }

@@ -49,6 +49,28 @@ macro_rules! named_enum {
     };
 }
 
+/// Declares a [`named_enum!`] from rows of a variant, its name and its description.
+#[macro_export]
+macro_rules! described_enum {
+    ($(#[$meta:meta])* pub enum $enum:ident: $kind:literal; $($variant:ident, $name:literal, $description:literal;)*) => {
+        $crate::named_enum! {
+            $(#[$meta])*
+            pub enum $enum: $kind {
+                $(#[doc = $description] $variant = $name,)*
+            }
+        }
+
+        impl $enum {
+            /// Returns its explanation in reports and reference pages.
+            pub const fn description(self) -> &'static str {
+                match self {
+                    $($enum::$variant => $description,)*
+                }
+            }
+        }
+    };
+}
+
 /// Implements `Deserialize`, `Serialize` and `JsonSchema` for a type that is one number or string.
 ///
 /// `read` has match arms over a [`Value`](crate::value::Value); any other value is an error.
@@ -129,6 +151,19 @@ macro_rules! index_types {
             #[inline]
             fn index_mut(&mut self, id: $name) -> &mut T {
                 &mut self[id.index()]
+            }
+        }
+    )*};
+}
+
+/// Implements `Serialize` for each type by serialising another value.
+#[macro_export]
+macro_rules! serialize_as {
+    ($($type:ty: |$it:ident| $value:expr;)*) => {$(
+        impl serde::Serialize for $type {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                let $it = self;
+                serde::Serialize::serialize(&$value, serializer)
             }
         }
     )*};

@@ -2,7 +2,7 @@
 //!
 //! A broker's index is tagged, as in `{"broker_index": 1}`, so that a report can replace it with the id.
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 
 use crate::controller::BrokerId;
 use crate::controller::kraft::ControllerError;
@@ -16,21 +16,10 @@ enum Tagged {
     BrokerIndex(u16),
 }
 
-macro_rules! serialize_as {
-    ($($type:ty: |$it:ident| $value:expr;)*) => {$(
-        impl Serialize for $type {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let $it = *self;
-                $value.serialize(serializer)
-            }
-        }
-    )*};
-}
-
 serialize_as! {
     BrokerId: |id| Tagged::BrokerIndex(id.0);
     ControllerError: |error| error.to_string();
-    IsrAuthor: |author| match author {
+    IsrAuthor: |author| match *author {
         IsrAuthor::Leader => "leader",
         IsrAuthor::Controller(operation) => operation,
     };

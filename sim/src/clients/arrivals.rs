@@ -2,35 +2,28 @@
 
 use crate::engine::sampler::Sampler;
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
-use crate::spec::{Arrivals, RecordedArrival};
+use crate::spec::Arrivals::{self, *};
+use crate::spec::RecordedArrival;
 
-/// The state of [`Arrivals`]. Large variants are boxed, because thousands of producers compete for
-/// the CPU cache.
+/// Yields the arrivals of one producer in order of time.
 #[derive(Clone, Debug)]
-enum Process {
-    Constant {
-        next: SimTime,
-        interval: SimDuration,
-    },
-    Poisson(Box<Poisson>),
-    Paused(Box<Paused>),
-    OnOff(Box<OnOff>),
-    Ramp(Box<Ramp>),
-    Recorded(Box<std::vec::IntoIter<RecordedArrival>>),
+pub(crate) struct ArrivalSchedule {
+    arrivals: Arrivals,
+    /// The number of arrivals so far; for bursts, those of the current cycle.
+    count: u64,
+    /// The sum of the random gaps so far; for bursts, of the completed cycles.
+    elapsed: SimDuration,
+    /// Added to each generated time. Recorded times stay as they are.
+    delay: SimDuration,
+    /// Draws the time between two random arrivals. Boxed like `pauses`, because thousands of
+    /// producers compete for the CPU cache.
+    gaps: Option<Box<Sampler>>,
+    pauses: Option<Box<Pauses>>,
 }
 
+/// Random pauses of an application.
 #[derive(Clone, Debug)]
-struct Poisson {
-    /// The time of the previous arrival.
-    last: SimTime,
-    /// Draws the time between two arrivals.
-    gaps: Sampler,
-}
-
-/// Poisson arrivals with random pauses. Arrivals during a pause are delayed until it ends.
-#[derive(Clone, Debug)]
-struct Paused {
-    poisson: Poisson,
+struct Pauses {
     /// The time from the end of one pause to the start of the next.
     every: Sampler,
     length: Sampler,
@@ -39,40 +32,15 @@ struct Paused {
     to: SimTime,
 }
 
-/// Repeated cycles of a burst (arrivals at a constant interval) and a silence.
-#[derive(Clone, Debug)]
-struct OnOff {
-    /// The length of a burst.
-    on: SimDuration,
-    /// The length of a burst plus the silence after it.
-    cycle: SimDuration,
-    /// The time from the start of a cycle to its first arrival.
-    first: SimDuration,
-    interval: SimDuration,
-    cycle_start: SimTime,
-    /// The time of the next arrival within its cycle.
-    within: SimDuration,
-}
-
-/// Arrival k happens when the integral of the rate over time reaches k.
-#[derive(Clone, Debug)]
-struct Ramp {
-    start: SimTime,
-    /// The duration of the ramp, in seconds.
-    over_s: f64,
-    from_per_s: f64,
-    to_per_s: f64,
-    /// The number of arrivals so far.
-    count: u64,
-}
-
-/// Yields the arrivals of one producer in order of time.
-#[derive(Clone, Debug)]
-pub(crate) struct ArrivalSchedule {
-    process: Process,
-    /// Added to each generated time. Recorded times stay as they are.
-    delay: SimDuration,
-    until: SimTime,
+impl Pauses {
+    /// Delays an arrival during a pause until that pause ends.
+    fn delay(&mut self, at: SimTime) -> SimTime {
+        while self.to <= at {
+            self.from = self.to + self.every.sample();
+            self.to = self.from + self.length.sample();
+        }
+        if at < self.from { at } else { self.to }
+    }
 }
 
 impl ArrivalSchedule {
@@ -85,161 +53,108 @@ impl ArrivalSchedule {
                 purpose,
             )
         };
-        let poisson = |last, mean| Poisson {
-            last,
-            gaps: exponential(mean, "arrivals"),
-        };
-        let (process, until) = match *arrivals {
-            Arrivals::Constant {
-                first,
-                interval,
-                until,
-            } => (
-                Process::Constant {
-                    next: first,
-                    interval,
-                },
-                until,
-            ),
-            Arrivals::Poisson { start, mean, until } => {
-                (Process::Poisson(Box::new(poisson(start, mean))), until)
-            }
-            Arrivals::Paused {
-                start,
-                mean,
-                pause_every,
-                pause_mean,
-                until,
-            } => {
-                let paused = Paused {
-                    poisson: poisson(start, mean),
+        ArrivalSchedule {
+            arrivals: arrivals.clone(),
+            count: 0,
+            elapsed: SimDuration::ZERO,
+            delay: SimDuration::ZERO,
+            gaps: match *arrivals {
+                Poisson { mean, .. } | Paused { mean, .. } => {
+                    Some(Box::new(exponential(mean, "arrivals")))
+                }
+                _ => None,
+            },
+            pauses: match *arrivals {
+                Paused {
+                    start,
+                    pause_every,
+                    pause_mean,
+                    ..
+                } => Some(Box::new(Pauses {
                     every: exponential(pause_every, "time to the next pause"),
                     length: exponential(pause_mean, "length of a pause"),
                     from: start,
                     to: start,
-                };
-                (Process::Paused(Box::new(paused)), until)
+                })),
+                _ => None,
+            },
+        }
+    }
+
+    /// Delays a regular process. `delay` gets the time between two of its arrivals.
+    pub(crate) fn shift(&mut self, delay: impl FnOnce(SimDuration) -> SimDuration) {
+        self.delay = delay(match self.arrivals {
+            Constant { interval, .. } => interval,
+            OnOff {
+                on, off, interval, ..
+            } => interval.min(on + off),
+            Ramp { .. } => SimDuration::from_nanos((1e9 / self.arrivals.rate()) as u64),
+            Poisson { .. } | Paused { .. } | Recorded { .. } => return,
+        });
+    }
+
+    #[inline]
+    pub(crate) fn next(&mut self) -> Option<RecordedArrival> {
+        let index = self.count;
+        self.count += 1;
+        let (at, until) = match self.arrivals {
+            Constant {
+                first,
+                interval,
+                until,
+            } => (first + interval * index, until),
+            Poisson { start, until, .. } | Paused { start, until, .. } => {
+                self.elapsed += self.gaps.as_mut()?.sample();
+                let at = start + self.elapsed;
+                (self.pauses.as_mut().map_or(at, |it| it.delay(at)), until)
             }
-            Arrivals::OnOff {
+            OnOff {
                 on,
                 off,
                 first,
                 interval,
                 until,
             } => {
-                let bursts = OnOff {
-                    on,
-                    cycle: on + off,
-                    first,
-                    interval,
-                    cycle_start: SimTime::ZERO,
-                    within: first,
-                };
-                (Process::OnOff(Box::new(bursts)), until)
+                let mut within = first + interval * index;
+                if within >= on {
+                    self.elapsed += on + off;
+                    self.count = 1;
+                    within = first;
+                }
+                (SimTime::ZERO + self.elapsed + within, until)
             }
-            Arrivals::Ramp {
+            Ramp {
                 start,
                 over,
                 from_per_s,
                 to_per_s,
                 until,
-            } => {
-                let ramp = Ramp {
-                    start,
-                    over_s: over.as_nanos() as f64 / 1e9,
-                    from_per_s,
-                    to_per_s,
-                    count: 0,
-                };
-                (Process::Ramp(Box::new(ramp)), until)
-            }
-            Arrivals::Recorded { ref arrivals } => (
-                Process::Recorded(Box::new(arrivals.clone().into_iter())),
-                None,
+            } => (
+                start + ramp(over, from_per_s, to_per_s, self.count as f64),
+                until,
             ),
-        };
-        ArrivalSchedule {
-            process,
-            delay: SimDuration::ZERO,
-            until: until.unwrap_or(SimTime::MAX),
-        }
-    }
-
-    /// Delays a regular process. `delay` gets the time between two of its arrivals.
-    pub(crate) fn shift(&mut self, delay: impl FnOnce(SimDuration) -> SimDuration) {
-        self.delay = delay(match &self.process {
-            Process::Constant { interval, .. } => *interval,
-            Process::OnOff(bursts) => bursts.interval.min(bursts.cycle),
-            Process::Ramp(ramp) => {
-                SimDuration::from_nanos((1e9 / ramp.from_per_s.max(ramp.to_per_s)) as u64)
-            }
-            Process::Poisson(_) | Process::Paused(_) | Process::Recorded(_) => return,
-        });
-    }
-
-    #[inline]
-    pub(crate) fn next(&mut self) -> Option<RecordedArrival> {
-        let at = match &mut self.process {
-            Process::Constant { next, interval } => std::mem::replace(next, *next + *interval),
-            Process::Poisson(poisson) => poisson.next(),
-            Process::Paused(paused) => paused.next(),
-            Process::OnOff(bursts) => bursts.next(),
-            Process::Ramp(ramp) => ramp.next(),
-            Process::Recorded(arrivals) => return arrivals.next(),
+            Recorded { ref arrivals } => return arrivals.get(index as usize).copied(),
         };
         let at = at + self.delay;
-        (at < self.until).then_some(RecordedArrival { at, records: None })
+        (at < until.unwrap_or(SimTime::MAX)).then_some(RecordedArrival { at, records: None })
     }
 }
 
-impl Poisson {
-    #[inline]
-    fn next(&mut self) -> SimTime {
-        self.last += self.gaps.sample();
-        self.last
-    }
-}
-
-impl Paused {
-    fn next(&mut self) -> SimTime {
-        let at = self.poisson.next();
-        while self.to <= at {
-            self.from = self.to + self.every.sample();
-            self.to = self.from + self.length.sample();
-        }
-        if at < self.from { at } else { self.to }
-    }
-}
-
-impl OnOff {
-    fn next(&mut self) -> SimTime {
-        if self.within >= self.on {
-            self.cycle_start += self.cycle;
-            self.within = self.first;
-        }
-        let at = self.cycle_start + self.within;
-        self.within += self.interval;
-        at
-    }
-}
-
-impl Ramp {
-    /// Solves `from·t + (to − from)/(2·over)·t² = count` for t; after the ramp the rate stays.
-    fn next(&mut self) -> SimTime {
-        self.count += 1;
-        let count = self.count as f64;
-        let arrivals_during_ramp = (self.from_per_s + self.to_per_s) / 2.0 * self.over_s;
-        let seconds = if count >= arrivals_during_ramp {
-            // With a final rate of 0 the quotient is infinite, or NaN for the ramp's last arrival.
-            self.over_s + ((count - arrivals_during_ramp) / self.to_per_s).max(0.0)
-        } else {
-            let slope = (self.to_per_s - self.from_per_s) / self.over_s;
-            let root =
-                libm::sqrt((self.from_per_s * self.from_per_s + 2.0 * slope * count).max(0.0));
-            2.0 * count / (self.from_per_s + root)
-        };
-        self.start + SimDuration::from_nanos((seconds * 1e9 + 0.5) as u64)
-    }
+/// Returns the time after which the integral of a ramp's rate reaches `count` arrivals.
+///
+/// Solves `from·t + (to − from)/(2·over)·t² = count` for t; after the ramp the rate stays.
+fn ramp(over: SimDuration, from_per_s: f64, to_per_s: f64, count: f64) -> SimDuration {
+    let over_s = over.as_nanos() as f64 / 1e9;
+    let arrivals_during_ramp = (from_per_s + to_per_s) / 2.0 * over_s;
+    let seconds = if count >= arrivals_during_ramp {
+        // With a final rate of 0 the quotient is infinite, or NaN for the ramp's last arrival.
+        over_s + ((count - arrivals_during_ramp) / to_per_s).max(0.0)
+    } else {
+        let slope = (to_per_s - from_per_s) / over_s;
+        let root = libm::sqrt((from_per_s * from_per_s + 2.0 * slope * count).max(0.0));
+        2.0 * count / (from_per_s + root)
+    };
+    SimDuration::from_nanos((seconds * 1e9 + 0.5) as u64)
 }
 
 #[cfg(test)]

@@ -29,11 +29,7 @@ pub enum Cause {
     Unknown,
 }
 
-impl serde::Serialize for Cause {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
-    }
-}
+isrlab_protocol::serialize_as! { Cause: |cause| cause.name(); }
 
 impl Cause {
     /// The causes that are not a [`Defect`].

@@ -431,21 +431,15 @@ pub struct TimestampCheck<'a> {
     pub outcome: BatchOutcome<'a>,
 }
 
-/// The result of a timestamp check.
-#[derive(Clone, Copy, Debug)]
-pub enum BatchOutcome<'a> {
-    /// The batch was appended in this form.
-    Appended(&'a StoredBatch),
-    /// The whole batch was rejected.
-    Rejected(&'a TimestampError),
-}
+/// The batch that a leader appended, or the reason why it appended nothing.
+pub type BatchOutcome<'a> = Result<&'a StoredBatch, &'a TimestampError>;
 
 fn error_of<S: serde::Serializer>(
     outcome: &BatchOutcome<'_>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    match outcome {
-        BatchOutcome::Appended(_) => serializer.serialize_none(),
-        BatchOutcome::Rejected(error) => serializer.serialize_some(&error.produce_error()),
-    }
+    outcome
+        .err()
+        .map(TimestampError::produce_error)
+        .serialize(serializer)
 }

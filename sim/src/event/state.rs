@@ -5,33 +5,10 @@
 
 use serde::Serialize;
 
-/// Declares [`Condition`] from rows of `variant, name, description;`.
-macro_rules! conditions {
-    ($($variant:ident, $name:literal, $description:literal;)*) => {
-        /// A yes-or-no statement about one replica, or about its partition.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Condition {
-            $(#[doc = $description] $variant,)*
-        }
+crate::protocol::described_enum! {
+    /// A yes-or-no statement about one replica, or about its partition.
+    pub enum Condition: "condition";
 
-        impl Condition {
-            /// All conditions, in the order of their bits in an [`AbstractState`].
-            pub const ALL: &[Condition] = &[$(Condition::$variant),*];
-
-            /// Returns its name in reports.
-            pub const fn name(self) -> &'static str {
-                match self { $(Condition::$variant => $name,)* }
-            }
-
-            /// Returns the statement, in lower case and without a full stop.
-            pub const fn description(self) -> &'static str {
-                match self { $(Condition::$variant => $description,)* }
-            }
-        }
-    };
-}
-
-conditions! {
     Elected, "elected", "the controller has chosen a replica as the leader";
     InIsr, "in-isr", "a replica is in the controller's ISR";
     OutOfIsr, "out-of-isr", "a replica is not in the controller's ISR";

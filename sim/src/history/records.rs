@@ -79,7 +79,7 @@ impl ProducerHistory {
             (info.mirror_sources.iter()).map(|(&to, &from)| (to, MirrorHistory::new(from)));
         ProducerHistory {
             info: info.clone(),
-            streams: vec![StreamHistory::new(); info.partitions.len()],
+            streams: vec![StreamHistory::default(); info.partitions.len()],
             spare: Vec::new(),
             mirror: mirror.collect(),
         }

@@ -9,7 +9,6 @@ use smallvec::SmallVec;
 
 use super::offers::{Offer, Offers};
 use crate::event::{Batch, Log, Span};
-use crate::protocol::TermId;
 use crate::protocol::profile::Defect;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +61,7 @@ struct Irregularities {
 }
 
 /// A large cluster has tens of thousands of streams. A healthy one uses only its first two cache lines.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
 pub(super) struct StreamHistory {
     /// The records in the producer's buffer that have no outcome.
@@ -77,17 +76,6 @@ pub(super) struct StreamHistory {
 }
 
 impl StreamHistory {
-    pub(crate) fn new() -> Self {
-        let (term, start, end) = (TermId::EMPTY, 0, 0);
-        StreamHistory {
-            buffered: Offers::default(),
-            open: Vec::new(),
-            irregularities: None,
-            newest: (0, Span { term, start, end }),
-            blocked: Offers::default(),
-        }
-    }
-
     #[inline(always)]
     fn copies(&mut self, batch: Batch) -> &mut Copies {
         if let Some(state) = &mut self.irregularities

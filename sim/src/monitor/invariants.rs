@@ -316,11 +316,12 @@ fn joined(items: impl Iterator<Item = impl fmt::Display>) -> String {
 }
 
 fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
-    let all = invariant.expressions().flat_map(Expression::quantities);
-    all.filter_map(|quantity| match quantity {
-        Observed::State(quantity) => Some(quantity),
-        Observed::Fault(_) => None,
-    })
+    invariant
+        .quantities()
+        .filter_map(|quantity| match quantity {
+            Observed::State(quantity) => Some(quantity),
+            Observed::Fault(_) => None,
+        })
 }
 
 /// When and why a condition with `within` became false, by slot.
@@ -400,9 +401,9 @@ impl Check {
                 reason = reason.max(Reason::Outage);
             }
         }
-        let within = self.invariant.within.as_ref().map(|it| {
-            SimDuration::from_millis(reading.bounds(it).0.clamp(0, i64::MAX.into()) as u64)
-        });
+        let within = self
+            .invariant
+            .time_limit(reading.view.config.leader.lag.time_max);
         let previous = self.failing.get_mut(partition.index()).map(std::mem::take);
         self.is_unknown[partition] = false;
         for slot in slots.iter() {

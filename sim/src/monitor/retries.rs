@@ -13,7 +13,7 @@ use crate::spec::ClusterSpec;
 const BATCHES_KEPT: usize = 5;
 
 /// A batch that a leader has appended.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Append {
     sequence: u32,
     /// The term and the offset of its last record.
@@ -23,22 +23,11 @@ struct Append {
 
 /// The latest appends by any leader in the current producer epoch. A log that has one of them has it among its
 /// last five.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Latest {
     /// The number of appends in the epoch. Each overwrites the oldest entry.
     count: usize,
     appends: [Append; BATCHES_KEPT],
-}
-
-impl Latest {
-    const EMPTY: Self = Latest {
-        count: 0,
-        appends: [Append {
-            sequence: 0,
-            term: TermId::EMPTY,
-            offset: 0,
-        }; BATCHES_KEPT],
-    };
 }
 
 /// Identifies one attempt to send a batch.
@@ -68,7 +57,7 @@ impl Retries {
             let is_promised = producer.settings.enable_idempotence
                 && Property::RetryIsRecognised.applies(&Subject::of(&spec.profile));
             let count = if is_promised { partitions.len() } else { 0 };
-            (partitions.start, vec![Latest::EMPTY; count])
+            (partitions.start, vec![Latest::default(); count])
         });
         Retries {
             producers: producers.collect(),

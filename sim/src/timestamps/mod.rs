@@ -264,7 +264,7 @@ impl Timestamps {
                 monitor
                     .stats
                     .add_timestamps(topic, Some(request.producer), &stats);
-                self.report(request, &policy, clock, BatchOutcome::Rejected(error), out);
+                self.report(request, &policy, clock, Err(error), out);
                 Err(error.produce_error())
             }
         }
@@ -359,7 +359,7 @@ impl Timestamps {
         monitor
             .stats
             .add_timestamps(times.topic, Some(request.producer), &stats);
-        self.report(request, policy, *clock, BatchOutcome::Appended(stored), out);
+        self.report(request, policy, *clock, Ok(stored), out);
     }
 
     fn report(

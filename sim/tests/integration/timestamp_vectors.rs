@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use isrlab_sim::protocol::timestamp::{
-    Compression, RecordFault, SentBatch, SentHeader, SentRecord, StoredBatch, TimestampError,
+    BatchHeader, Compression, RecordFault, SentBatch, SentRecord, StoredBatch, TimestampError,
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType, validate,
 };
 use isrlab_sim::protocol::{Profile, TimeMs};
@@ -138,17 +138,17 @@ fn sent_records(case: &Case) -> Vec<SentRecord> {
 
 fn sent_batch<'a>(case: &Case, records: &'a [SentRecord]) -> SentBatch<'a> {
     let header = match (&case.wrapper, &case.batch) {
-        (Some(wrapper), _) => SentHeader {
+        (Some(wrapper), _) => BatchHeader {
             base_timestamp: TimeMs(-1),
             max_timestamp: wrapper.timestamp,
             timestamp_type: marked(wrapper.log_append_time_bit),
         },
-        (None, Some(header)) => SentHeader {
+        (None, Some(header)) => BatchHeader {
             base_timestamp: header.base_timestamp,
             max_timestamp: header.max_timestamp,
             timestamp_type: marked(header.log_append_time_bit),
         },
-        (None, None) => SentHeader::of(records),
+        (None, None) => BatchHeader::of(records),
     };
     SentBatch {
         has_timestamps: case.magic != Some(0),

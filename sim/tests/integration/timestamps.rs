@@ -1,7 +1,7 @@
 //! Broker timestamps in a simulated cluster. The expected values were calculated by hand.
 
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{BatchOutcome, Event, Observer};
+use isrlab_sim::event::{Event, Observer};
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
@@ -26,12 +26,12 @@ impl Observer for Timestamps {
     fn event(&mut self, _: SimTime, event: &Event<'_>) {
         if let Event::Timestamps(batch) = event {
             match batch.outcome {
-                BatchOutcome::Appended(stored) => {
+                Ok(stored) => {
                     let read = stored.read(&batch.batch);
                     self.stored
                         .extend(read.map(|(offset, time)| (offset, time.as_millis() - START)));
                 }
-                BatchOutcome::Rejected(error) => {
+                Err(error) => {
                     self.rejected
                         .push(error.records.iter().map(|record| record.index).collect());
                 }

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::event::{
-    BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
-    PartitionIndex, RecordEvent,
+    BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer, PartitionIndex,
+    RecordEvent,
 };
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::MirrorFormula;
@@ -173,7 +173,7 @@ impl Observer for Collector {
             }
             &Event::SharePolled { records, .. } => measured.polls.push(records),
             Event::Timestamps(check) => match (check.outcome, check.batch.records) {
-                (BatchOutcome::Appended(stored), records) if self.mirror.is_some() => {
+                (Ok(stored), records) if self.mirror.is_some() => {
                     for timestamp in records.iter().map(|record| stored.timestamp(record)) {
                         if check.partition == PartitionIndex(0) {
                             self.source_timestamps.insert(timestamp);
@@ -185,7 +185,7 @@ impl Observer for Collector {
                     }
                 }
                 // A batch of several records can be rejected because of another one.
-                (BatchOutcome::Rejected(_), [record]) => {
+                (Err(_), [record]) => {
                     let allowed = check.policy.allowed(check.broker_clock);
                     measured.rejections.push(Rejection {
                         timestamp_ms: record.timestamp.as_millis(),

@@ -74,12 +74,8 @@ pub static CHECK: Check = Check {
     alias: Some("kafka-4485"),
     about: "The guarantees of each ISR profile, and the promises of KAFKA-4485",
     parameters: &[
-        Parameter::names(
-            "profile",
-            || IsrProfile::ALL.map(IsrProfile::name).to_vec(),
-            PROFILE,
-        )
-        .covering(|profile| Some(profile.base_name())),
+        Parameter::names("profile", || IsrProfile::NAMES.to_vec(), PROFILE)
+            .covering(|profile| Some(profile.base_name())),
         Parameter::names("rule", Vec::new, RULE)
             .any_text("FILE")
             .selects_subject(),
@@ -90,14 +86,10 @@ pub static CHECK: Check = Check {
             "Add three probes and, without --profile or --rule, the other profiles",
         )
         .keeps_survey(),
-        Parameter::names(
-            "behaviour",
-            || Behaviour::ALL.map(Behaviour::name).to_vec(),
-            BEHAVIOUR,
-        ),
+        Parameter::names("behaviour", || Behaviour::NAMES.to_vec(), BEHAVIOUR),
         Parameter::names(
             "start",
-            || Start::ALL.map(Start::name).to_vec(),
+            || Start::NAMES.to_vec(),
             "Start with an established leader or with an election [default: both]",
         ),
         Parameter::optional(

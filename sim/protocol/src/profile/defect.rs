@@ -4,28 +4,10 @@ use super::{ControllerRules, FollowerTruncation, Profile};
 use crate::controller::kraft::ReassignmentRule;
 use crate::membership::{HighWatermarkRule, NewLeaderReset};
 
-/// Declares [`Defect`] from rows of `variant, name, description;`.
-macro_rules! defects {
-    ($($variant:ident, $name:literal, $description:literal;)*) => {
-        named_enum! {
-            /// A defect that the simulator reproduces. Its name is that of its ticket, such as `KAFKA-15021`, if it has one.
-            pub enum Defect: "defect" {
-                $(#[doc = $description] $variant = $name,)*
-            }
-        }
+described_enum! {
+    /// A defect that the simulator reproduces. Its name is that of its ticket, such as `KAFKA-15021`, if it has one.
+    pub enum Defect: "defect";
 
-        impl Defect {
-            /// Describes the failure in full sentences.
-            pub const fn description(self) -> &'static str {
-                match self {
-                    $(Defect::$variant => $description,)*
-                }
-            }
-        }
-    };
-}
-
-defects! {
     Kafka1097, "KAFKA-1097",
         "A leader does not forget a replica that a reassignment has removed, and adds it to the ISR again if \
          it fetches once more (0.8.0).";

@@ -61,21 +61,21 @@ impl SentRecord {
     }
 }
 
-/// The header of a batch (format 2) or the wrapper around compressed messages (format 1), as sent.
+/// The header of a batch (format 2) or the wrapper around compressed messages (format 1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct SentHeader {
+pub struct BatchHeader {
     /// Format 2: the time that the records' times are written relative to. Format 1 has none.
     pub base_timestamp: TimeMs,
-    /// The largest timestamp of the records, according to the producer.
+    /// The largest timestamp of the records, according to its writer. With LogAppendTime, the time of the append.
     pub max_timestamp: TimeMs,
-    /// The type bit. Producers must not set it to LogAppendTime.
+    /// The type bit. Producers must not set it to LogAppendTime. A broker writes the topic's type.
     pub timestamp_type: TimestampType,
 }
 
-impl SentHeader {
+impl BatchHeader {
     /// Returns the header that a correct producer writes for these records.
     pub fn of(records: &[SentRecord]) -> Self {
-        SentHeader {
+        BatchHeader {
             base_timestamp: records
                 .first()
                 .map_or(NO_TIMESTAMP, |record| record.timestamp),
@@ -96,7 +96,7 @@ pub struct SentBatch<'a> {
     /// The producer's codec.
     pub compression: Compression,
     /// Ignored for uncompressed messages of format 1, which have none.
-    pub header: SentHeader,
+    pub header: BatchHeader,
     /// The records, at least one.
     pub records: &'a [SentRecord],
 }
@@ -107,7 +107,7 @@ impl<'a> SentBatch<'a> {
         SentBatch {
             has_timestamps: true,
             compression,
-            header: SentHeader::of(records),
+            header: BatchHeader::of(records),
             records,
         }
     }
@@ -149,11 +149,11 @@ mod tests {
             SentRecord::at(1, TimeMs(9)),
             SentRecord::at(2, TimeMs(8)),
         ];
-        let header = SentHeader::of(&records);
+        let header = BatchHeader::of(&records);
         assert_eq!(
             (header.base_timestamp, header.max_timestamp),
             (TimeMs(7), TimeMs(9))
         );
-        assert_eq!(SentHeader::of(&[]).max_timestamp, NO_TIMESTAMP);
+        assert_eq!(BatchHeader::of(&[]).max_timestamp, NO_TIMESTAMP);
     }
 }

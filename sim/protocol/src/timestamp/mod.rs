@@ -14,11 +14,11 @@ mod time_index;
 mod validate;
 
 pub use append::{StoredRecord, append};
-pub use batch::{Compression, NO_TIMESTAMP, SentBatch, SentHeader, SentRecord, TimestampType};
+pub use batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 pub use error::{RecordFault, RejectedRecord, TimestampError};
 pub use policy::{
     AllowedTimes, TimestampConfig, TimestampKey, TimestampLimits, TimestampPolicy, TimestampRules,
 };
-pub use stored::{StoredBatch, StoredHeader};
+pub use stored::StoredBatch;
 pub use time_index::TimeIndex;
 pub use validate::validate;

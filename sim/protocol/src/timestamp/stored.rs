@@ -2,19 +2,8 @@
 //!
 //! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
 
-use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
+use super::batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use crate::types::{Offset, TimeMs};
-
-/// The header (format 2) or wrapper (format 1, compressed) of a stored batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct StoredHeader {
-    /// Format 2: the time that the records' times are written relative to.
-    pub base_timestamp: TimeMs,
-    /// With LogAppendTime, the time of the append.
-    pub max_timestamp: TimeMs,
-    /// The topic's `message.timestamp.type` at the append.
-    pub timestamp_type: TimestampType,
-}
 
 /// The timestamp that is stored in each record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,7 +24,7 @@ pub struct StoredBatch {
     /// The codec that it is stored with.
     pub compression: Compression,
     /// Its header or wrapper; none for uncompressed messages of format 1.
-    pub header: Option<StoredHeader>,
+    pub header: Option<BatchHeader>,
     /// Its largest time, which goes into the time index.
     pub max_timestamp: TimeMs,
     /// The broker rebuilt the batch instead of changing it in place.

@@ -4,10 +4,10 @@
 //! The *type bit* marks a timestamp as CreateTime or LogAppendTime. The suffixes `3026` and `0_10`
 //! name variants of [`TimestampRules`]; all later ones have format 2.
 
-use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
+use super::batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use super::error::{RecordFault, RejectedRecord, TimestampError};
 use super::policy::{TimestampPolicy, TimestampRules};
-use super::stored::{RecordTimes, StoredBatch, StoredHeader};
+use super::stored::{RecordTimes, StoredBatch};
 use crate::types::{Offset, TimeMs};
 
 /// Validates a batch that would be appended at `base_offset` when the leader's clock reads `now`,
@@ -184,7 +184,7 @@ fn store_3026(
 ) -> StoredBatch {
     let compression = target_codec(policy, batch);
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
-    let header = compression.is_compressed().then_some(StoredHeader {
+    let header = compression.is_compressed().then_some(BatchHeader {
         base_timestamp: NO_TIMESTAMP,
         max_timestamp: if overwritten { now } else { NO_TIMESTAMP },
         timestamp_type: policy.timestamp_type,
@@ -243,7 +243,7 @@ fn store_0_10(
     } else {
         largest_0_10(batch)
     };
-    let header = compression.is_compressed().then_some(StoredHeader {
+    let header = compression.is_compressed().then_some(BatchHeader {
         base_timestamp: NO_TIMESTAMP,
         max_timestamp,
         timestamp_type: policy.timestamp_type,
@@ -269,7 +269,7 @@ fn store_0_10(
 /// As [`largest`], but ignores the wrapper. Uncompressed messages of format 1 have none.
 fn largest_0_10(batch: &SentBatch<'_>) -> TimeMs {
     let unmarked = SentBatch {
-        header: super::batch::SentHeader {
+        header: BatchHeader {
             timestamp_type: TimestampType::CreateTime,
             ..batch.header
         },
@@ -296,7 +296,7 @@ fn store_format_2(
         batch.header.base_timestamp
     };
     StoredBatch {
-        header: Some(StoredHeader {
+        header: Some(BatchHeader {
             base_timestamp,
             max_timestamp,
             timestamp_type: policy.timestamp_type,

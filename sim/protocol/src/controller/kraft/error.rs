@@ -1,10 +1,9 @@
 //! The errors of controller requests.
 
-use std::fmt::{self, Write};
-
 /// Why the controller refused a request. Displays as Kafka's name for the error, such as
 /// `INELIGIBLE_REPLICA`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, strum::Display)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
 pub enum ControllerError {
     /// The broker to unregister is unknown.
     BrokerIdNotRegistered,
@@ -46,18 +45,6 @@ pub enum ControllerError {
     UnknownTopicId,
     /// The topic or partition does not exist, in a request with topic names.
     UnknownTopicOrPartition,
-}
-
-impl fmt::Display for ControllerError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, letter) in format!("{self:?}").char_indices() {
-            if at > 0 && letter.is_ascii_uppercase() {
-                f.write_char('_')?;
-            }
-            f.write_char(letter.to_ascii_uppercase())?;
-        }
-        Ok(())
-    }
 }
 
 impl std::error::Error for ControllerError {}
