@@ -20,7 +20,7 @@ use super::nodes::{Handlers, REPLICA, message};
 use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{Channel, Lane, Step, brokers_of};
-use super::world::{Envelope, Guarantee, Moment, Run, State};
+use super::world::{Envelope, Guarantee, Moment, Run, State, Violation};
 use crate::error::CheckError;
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
@@ -55,6 +55,8 @@ pub(crate) struct Cluster {
     pub bounds: Bounds,
     pub handlers: Handlers,
     pub guarantees: Vec<Guarantee>,
+    /// A bit for each guarantee with a [`Violation::Moment`]. They are checked after every handler.
+    pub momentary: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
     /// The properties that the nodes have checked in any action so far. As a part of the states, it would multiply them.
@@ -63,9 +65,17 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn new(bounds: Bounds) -> Self {
+        Self::checking(properties::of(&bounds), bounds)
+    }
+
+    pub(super) fn checking(guarantees: Vec<Guarantee>, bounds: Bounds) -> Self {
+        let momentary = guarantees
+            .iter()
+            .positions(|it| matches!(it.violation, Violation::Moment(_)));
         Cluster {
+            momentary: momentary.map(|bit| 1 << bit).sum(),
             handlers: Handlers::new(&bounds),
-            guarantees: properties::of(&bounds),
+            guarantees,
             script: None,
             checked: Arc::default(),
             bounds,
@@ -208,6 +218,7 @@ impl Cluster {
         let run = Run {
             handlers: &self.handlers,
             guarantees: &self.guarantees,
+            momentary: self.momentary,
             late: &self.bounds.late,
             state: state.clone(),
             checked: PropertySet::default(),

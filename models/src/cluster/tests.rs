@@ -120,6 +120,7 @@ fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
     model
         .guarantees
         .retain(|it| it.info.name != Property::HighWatermarkWithinIsr.name());
+    let model = Cluster::checking(model.guarantees, model.bounds);
     assert_eq!(verdicts(&model), [None, Some(Verdict::Violated)]);
 }
 
@@ -136,8 +137,8 @@ fn a_defect_that_cannot_be_searched_is_refused() {
 #[test]
 fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
     let with_quorum = model(latest(), "--fencings 1").guarantees;
-    let mut model = model("kafka-3.5".parse().unwrap(), "--fencings 1");
-    model.guarantees = with_quorum;
+    let bounds = model("kafka-3.5".parse().unwrap(), "--fencings 1").bounds;
+    let model = Cluster::checking(with_quorum, bounds);
     let report = isrlab_checker::check(&model, &Default::default(), &mut |_| ());
     assert_eq!(
         report.property("recovery-quorum").unwrap().verdict,
@@ -150,7 +151,7 @@ fn two_leaders_in_one_epoch_are_reported() {
     let model = model(latest(), "--faults 0");
     let mut state = model.initial_state();
     state.nodes.brokers[1] = state.nodes.brokers[0].clone();
-    state.check(&model.guarantees);
+    state.check(&model.guarantees, model.momentary);
     let violated = crate::bit_set::indexes(state.violated).map(|it| model.guarantees[it].info.name);
     assert_eq!(Vec::from_iter(violated), ["one-leader-per-epoch"]);
 }

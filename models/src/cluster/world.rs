@@ -15,6 +15,7 @@ use super::ledger::{Ledger, Record};
 use super::nodes::{Handlers, Input, Nodes, REPLICA, message};
 use super::shared::Shared;
 use super::step::{Channel, Lane, Step};
+use crate::bit_set::indexes;
 
 /// Two nodes can exchange messages forever. After this many in one step, the others count as delayed
 /// without using the budget. Later steps deliver them, so no state is lost.
@@ -67,16 +68,20 @@ pub(crate) enum Violation {
 
 impl State {
     /// Notes the records that are committed now, and the guarantees that this moment violates.
-    pub(crate) fn check(&mut self, guarantees: &[Guarantee]) {
+    ///
+    /// `selected` has a bit for each [`Violation::Moment`]. The others only matter after a loss.
+    pub(crate) fn check(&mut self, guarantees: &[Guarantee], mut selected: u32) {
         let view = self.nodes.view();
         self.ledger.note_commits(&view);
         let records = self.ledger.records.iter();
         let lost = records.filter(|it| it.is_committed && view.is_lost(it.id));
-        let has_loss = lost.clone().next().is_some();
-        for (bit, guarantee) in guarantees.iter().enumerate() {
-            let is_violated = match guarantee.violation {
+        if lost.clone().next().is_some() {
+            selected = ReplicaSet::first(guarantees.len()).bits();
+        }
+        for bit in indexes(selected) {
+            let is_violated = match guarantees[bit].violation {
                 Violation::Moment(condition) => condition(self, &view),
-                Violation::Loss(covers) if has_loss => lost.clone().any(covers),
+                Violation::Loss(covers) => lost.clone().any(covers),
                 _ => continue,
             };
             self.violated |= u32::from(is_violated) << bit;
@@ -134,6 +139,7 @@ pub(crate) enum Moment {
 pub(crate) struct Run<'a> {
     pub handlers: &'a Handlers,
     pub guarantees: &'a [Guarantee],
+    pub momentary: u32,
     /// The kinds of message that may be delayed.
     pub late: &'a [&'static str],
     pub state: State,
@@ -214,7 +220,7 @@ impl Run<'_> {
         let outcome = outcomes.get(race.unwrap_or(0))?;
         self.state.nodes.apply(outcome);
         outcome.effects.iter().for_each(|effect| self.apply(effect));
-        self.state.check(self.guarantees);
+        self.state.check(self.guarantees, self.momentary);
         if let Some(moments) = &mut self.moments {
             moments.push(Moment::Handled {
                 input,
