@@ -7,7 +7,7 @@ use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
 use ahash::HashMap;
-use isrlab_sim::protocol::client::{RequestKind, VersionedLeaders};
+use isrlab_sim::protocol::client::{Leader, RequestKind, VersionedLeaders};
 use isrlab_sim::protocol::controller::kraft::PartitionState;
 use isrlab_sim::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use isrlab_sim::protocol::node::broker::{BrokerTimer, Disk};
@@ -283,7 +283,13 @@ impl Handlers {
         let mut node = ControllerNode::clone(&nodes.controller);
         // The controller writes the metadata of clients, which nothing here reads.
         let mut arena = Arena {
-            metadata: VersionedLeaders::new(0, [0]),
+            metadata: VersionedLeaders::new(
+                0,
+                [Leader {
+                    broker: 0,
+                    epoch: 0,
+                }],
+            ),
             ..Arena::default()
         };
         let cx = &mut recorder.context(&mut arena);

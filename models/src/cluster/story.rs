@@ -13,7 +13,7 @@ use super::step::{Step, brokers_of, follower_of, number};
 use super::world::{Envelope, Moment, State};
 
 pub(crate) fn broker(id: BrokerId) -> String {
-    format!("broker {}", number(id))
+    crate::text::broker(id.0)
 }
 
 fn list(ids: &[BrokerId]) -> String {

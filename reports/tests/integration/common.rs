@@ -20,7 +20,7 @@ use isrlab_sim::event::{
 };
 use isrlab_sim::history::{Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::{Acks, TimeMs};
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{Exercised, RunSummary};
 

@@ -131,7 +131,7 @@ mod tests {
             error: None,
         };
         let mut retries = Retries {
-            producers: vec![(3, vec![Latest::EMPTY])],
+            producers: vec![(3, vec![Latest::default()])],
             duplicate: None,
         };
         (0..7).for_each(|number| retries.on_append(&batch(number), TermId::EMPTY, number.into()));

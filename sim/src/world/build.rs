@@ -108,15 +108,7 @@ impl Cluster {
         controller.take_records();
         let offset = controller.next_offset() - 1;
         // The metadata version is this offset, but at least 1: clients use 0 for "no metadata".
-        arena.metadata = VersionedLeaders::new(
-            offset.max(1) as u32,
-            leaders.iter().map(|leader| leader.broker),
-        );
-        (0..).zip(leaders).for_each(|(partition, leader)| {
-            arena
-                .metadata
-                .change_at(offset.max(1) as u32, partition, leader)
-        });
+        arena.metadata = VersionedLeaders::new(offset.max(1) as u32, leaders);
 
         let check_period = spec
             .replication

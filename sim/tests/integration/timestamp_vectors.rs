@@ -382,7 +382,7 @@ fn run(context: &str, case: &Case) {
         Err(error) => {
             assert!(
                 !case.expect.accepted,
-                "{context}: Kafka accepted it; we say {error}"
+                "{context}: Kafka accepted it; we say {error:?}"
             );
             check_rejected(context, &error, case);
         }

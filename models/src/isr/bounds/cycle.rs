@@ -77,18 +77,10 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
     let node = growing.source();
     let (start, prefix) = graph.path_to(node.index() as u32);
     let mut round = vec![growing.weight().action];
-    round.extend(shortest_path(
-        &flow,
-        growing.target(),
-        same_component,
-        |at, _| at == node,
-    )?);
-    let tail = shortest_path(
-        &flow,
-        node,
-        |_, _| true,
-        |_, arrived| arrived.is_some_and(|edge| edge.observed),
-    )?;
+    round.extend(shortest_path(&flow, growing.target(), |at, _| at == node)?);
+    let tail = shortest_path(&flow, node, |_, arrived| {
+        arrived.is_some_and(|edge| edge.observed)
+    })?;
     Some(Cycle {
         start,
         prefix,
@@ -116,12 +108,11 @@ fn data_flow(graph: &Graph, effects: &[(Update, bool)]) -> DataFlow {
     flow
 }
 
-/// Returns the actions of a shortest path over the edges that `keep` accepts. The path ends when
+/// Returns the actions of a shortest path. The path ends when
 /// `done` accepts a node and the edge into it, which is `None` at the start.
 fn shortest_path(
     flow: &DataFlow,
     from: NodeIndex,
-    keep: impl Fn(NodeIndex, NodeIndex) -> bool,
     done: impl Fn(NodeIndex, Option<&FlowEdge>) -> bool,
 ) -> Option<Vec<Action>> {
     if done(from, None) {
@@ -130,7 +121,7 @@ fn shortest_path(
     let mut parents = HashMap::new();
     let mut queue = VecDeque::from([from]);
     while let Some(at) = queue.pop_front() {
-        for edge in flow.edges(at).filter(|edge| keep(at, edge.target())) {
+        for edge in flow.edges(at) {
             let to = edge.target();
             if done(to, Some(edge.weight())) {
                 let back = std::iter::successors(Some((at, edge.weight().action)), |(at, _)| {

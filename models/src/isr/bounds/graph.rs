@@ -50,7 +50,7 @@ impl Graph {
             edges: Vec::new(),
             parents: Vec::new(),
         };
-        for state in initial_states_within(setting, Some(budget))? {
+        for state in initial_states_within(setting, budget)? {
             budget.poll(graph.states.len())?;
             index_of.insert(state, graph.states.len() as u32);
             graph.parents.push((u32::MAX, Action::Tick));

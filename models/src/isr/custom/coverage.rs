@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use isrlab_checker::StopReason;
 use isrlab_scenarios::OwnRule;
-use isrlab_sim::protocol::membership::{CaughtUp, Clause, FollowerView, IsrRule};
+use isrlab_sim::protocol::membership::{Clause, ClauseRule, ExpressionRule, FollowerView, IsrRule};
 use itertools::Itertools;
 
 use crate::check::budget::Budget;
@@ -71,52 +71,20 @@ impl RuleCoverage {
         });
         names.unique()
     }
+}
 
-    fn record(&self, clause: Clause, follower: &FollowerView, base: bool) {
+impl ClauseRule for RuleCoverage {
+    fn rule(&self) -> &ExpressionRule {
+        &self.own.rule
+    }
+
+    fn decide(&self, clause: Clause, follower: &FollowerView, base: bool) -> bool {
         for ((written_in, comparison), seen) in self.own.comparisons.iter().zip(&self.seen) {
             if *written_in == clause {
                 let holds = comparison.expression.holds(&|it| it.value(follower, base));
                 seen[usize::from(holds)].store(true, Relaxed);
             }
         }
-    }
-}
-
-impl IsrRule for RuleCoverage {
-    fn name(&self) -> &str {
-        self.own.rule.name()
-    }
-
-    fn caught_up(&self, follower: &FollowerView, base: CaughtUp) -> CaughtUp {
-        let decision = self.own.rule.caught_up(follower, base);
-        self.record(Clause::CaughtUpNow, follower, base == CaughtUp::Now);
-        if decision != CaughtUp::Now {
-            self.record(
-                Clause::CaughtUpAtPreviousFetch,
-                follower,
-                base == CaughtUp::AtPreviousFetch,
-            );
-        }
-        decision
-    }
-
-    fn restarts_timer(&self, follower: &FollowerView) -> bool {
-        self.record(Clause::TimerRestarts, follower, false);
-        self.own.rule.restarts_timer(follower)
-    }
-
-    fn joins(&self, follower: &FollowerView, base: bool) -> bool {
-        self.record(Clause::Joins, follower, base);
-        self.own.rule.joins(follower, base)
-    }
-
-    fn leaves(&self, follower: &FollowerView, base: bool) -> bool {
-        self.record(Clause::Leaves, follower, base);
-        self.own.rule.leaves(follower, base)
-    }
-
-    fn is_awaited(&self, follower: &FollowerView, base: bool) -> bool {
-        self.record(Clause::HighWatermarkWaits, follower, base);
-        self.own.rule.is_awaited(follower, base)
+        self.own.rule.decide(clause, follower, base)
     }
 }

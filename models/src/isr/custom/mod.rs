@@ -116,12 +116,7 @@ impl Custom {
             min_isr: settings.get("min.insync.replicas").unwrap_or(min_isr),
             waits_for_min_isr: rule
                 .and_then(|(_, own)| own.rule.clause(Clause::HighWatermarkWaits))
-                .is_some_and(|clause| {
-                    clause
-                        .quantities()
-                        .into_iter()
-                        .any(|it| it == RuleQuantity::MinIsr)
-                }),
+                .is_some_and(|clause| clause.quantities().contains(&RuleQuantity::MinIsr)),
             tick_ms,
             skipped_interval: shortest
                 .and_then(|(length, text)| (length <= tick_ms).then_some(text)),

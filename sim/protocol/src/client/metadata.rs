@@ -46,11 +46,11 @@ pub struct VersionedLeaders {
 }
 
 impl VersionedLeaders {
-    /// Returns metadata version `version` (at least 1), in which these brokers lead partitions 0,
-    /// 1, … in epoch 0. `u32::MAX` stands for no leader.
-    pub fn new(version: u32, leaders: impl IntoIterator<Item = u32>) -> Self {
-        let change = |broker| Change {
-            leader: Leader { broker, epoch: 0 },
+    /// Returns metadata version `version` (at least 1), with the leaders of partitions 0, 1, …
+    /// The broker `u32::MAX` stands for no leader.
+    pub fn new(version: u32, leaders: impl IntoIterator<Item = Leader>) -> Self {
+        let change = |leader| Change {
+            leader,
             version,
             previous: NONE,
         };
@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn old_metadata_still_names_old_leaders() {
-        let mut leaders = VersionedLeaders::new(1, [5, 6]);
+        let mut leaders =
+            VersionedLeaders::new(1, [5, 6].map(|broker| Leader { broker, epoch: 0 }));
         let to = |broker, epoch| Leader { broker, epoch };
         leaders.change_at(2, 0, to(7, 1));
         leaders.change_at(3, 1, to(NONE, 1));

@@ -1,6 +1,8 @@
 //! An ISR rule that consists of expressions, as in a rule file.
 
 use std::any::Any;
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
 
 use super::{CaughtUp, FollowerView, IsrProfile, IsrRule};
 use crate::expression::{Expression, Quantity, Unit};
@@ -112,13 +114,6 @@ impl ExpressionRule {
     pub fn clause(&self, clause: Clause) -> Option<&Expression<RuleQuantity>> {
         self.clauses[clause as usize].as_ref()
     }
-
-    #[inline]
-    fn decide(&self, clause: Clause, follower: &FollowerView, base: bool) -> bool {
-        self.clause(clause).map_or(base, |condition| {
-            condition.holds(&|quantity| quantity.value(follower, base))
-        })
-    }
 }
 
 impl RuleQuantity {
@@ -170,9 +165,28 @@ impl PartialEq for dyn IsrRule {
 
 impl Eq for dyn IsrRule {}
 
-impl IsrRule for ExpressionRule {
+/// An [`ExpressionRule`], or a wrapper that watches its decisions. Either is an [`IsrRule`].
+pub trait ClauseRule: Any + Debug + Send + Sync + RefUnwindSafe {
+    /// Returns the rule that has the clauses.
+    fn rule(&self) -> &ExpressionRule;
+
+    /// Evaluates a clause. Without that clause, the result is `base`.
+    fn decide(&self, clause: Clause, follower: &FollowerView, base: bool) -> bool {
+        self.rule().clause(clause).map_or(base, |condition| {
+            condition.holds(&|quantity| quantity.value(follower, base))
+        })
+    }
+}
+
+impl ClauseRule for ExpressionRule {
+    fn rule(&self) -> &ExpressionRule {
+        self
+    }
+}
+
+impl<T: ClauseRule> IsrRule for T {
     fn name(&self) -> &str {
-        &self.name
+        &self.rule().name
     }
 
     fn caught_up(&self, follower: &FollowerView, base: CaughtUp) -> CaughtUp {
@@ -203,12 +217,13 @@ impl IsrRule for ExpressionRule {
     }
 
     fn check_period(&self, lag_time_max: TimeMs, base: TimeMs) -> TimeMs {
-        (self.clause(Clause::CheckPeriod)).map_or(base, |period| fixed_time(period, lag_time_max))
+        (self.rule().clause(Clause::CheckPeriod))
+            .map_or(base, |period| fixed_time(period, lag_time_max))
     }
 
     /// Returns the longest duration in `joins`.
     fn join_delay(&self, lag_time_max: TimeMs) -> TimeMs {
-        let parts = self.clause(Clause::Joins).into_iter();
+        let parts = self.rule().clause(Clause::Joins).into_iter();
         let parts = parts.flat_map(Expression::parts);
         let times = parts.filter(|part| part.unit() == Some(Unit::Time));
         times.fold(TimeMs::ZERO, |longest, time| {
@@ -217,6 +232,6 @@ impl IsrRule for ExpressionRule {
     }
 
     fn fetch_ignores_time(&self) -> bool {
-        self.fetch_ignores_time
+        self.rule().fetch_ignores_time
     }
 }

@@ -16,7 +16,7 @@ mod reset;
 
 pub use caught_up::{CaughtUp, CaughtUpRule};
 pub use custom::{FollowerView, IsrRule};
-pub use expression_rule::{Clause, ExpressionRule, RuleQuantity};
+pub use expression_rule::{Clause, ClauseRule, ExpressionRule, RuleQuantity};
 pub(crate) use high_watermark::HighWatermarkRule;
 pub use join::JoinRule;
 pub(crate) use join::JoinView;

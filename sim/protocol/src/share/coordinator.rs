@@ -17,7 +17,8 @@ pub struct ShareOffset {
     pub start_offset: Offset,
     /// The leader epoch at the share coordinator.
     pub leader_epoch: i32,
-    /// In records, or [`UNKNOWN_LAG`].
+    /// End offset − start offset − delivery complete count (KIP-1226), or [`UNKNOWN_LAG`]. An end
+    /// offset older than the summary can make it negative.
     pub lag: i64,
 }
 
@@ -31,7 +32,9 @@ pub fn share_offset(
         Ok(summary) => ShareOffset {
             start_offset: summary.start_offset,
             leader_epoch: summary.leader_epoch,
-            lag: end_offset.map_or(UNKNOWN_LAG, |end| lag_of(&summary, end)),
+            lag: end_offset
+                .and_then(|end| ShareFormula::Kip1226.evaluate(LagInputs::of_share(&summary, end)))
+                .unwrap_or(UNKNOWN_LAG),
         },
         Err(_) => ShareOffset {
             start_offset: UNINITIALIZED_OFFSET,
@@ -39,13 +42,6 @@ pub fn share_offset(
             lag: UNKNOWN_LAG,
         },
     }
-}
-
-/// Returns end offset − start offset − delivery complete count (KIP-1226), or [`UNKNOWN_LAG`]. An
-/// end offset older than the summary can make it negative.
-pub fn lag_of(summary: &StateSummary, end_offset: Offset) -> i64 {
-    let lag = ShareFormula::Kip1226.evaluate(LagInputs::of_share(summary, end_offset));
-    lag.unwrap_or(UNKNOWN_LAG)
 }
 
 impl LagInputs {

@@ -20,7 +20,7 @@ mod rules;
 
 pub use acknowledge::AcknowledgeBatch;
 pub use acquire::AcquiredRange;
-pub use coordinator::{ShareOffset, UNKNOWN_LAG, lag_of, share_offset};
+pub use coordinator::{ShareOffset, UNKNOWN_LAG, share_offset};
 pub use partition::{ShareError, SharePartition, ShareStatus};
 pub use persister::{
     PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET,

@@ -326,13 +326,5 @@ mod tests {
                 to: TimeMs(i64::MIN + 9)
             }
         );
-        assert_eq!(
-            AllowedTimes {
-                from: TimeMs(-1),
-                to: TimeMs(2)
-            }
-            .to_string(),
-            "[-1, 2]"
-        );
     }
 }

@@ -78,7 +78,7 @@ pub(super) struct Transfer<'a> {
 }
 
 /// The resources, and the flows that use them. A key of type `K` identifies a flow.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Flows<K> {
     resources: Vec<Shared>,
     /// The resources that have a load.
@@ -92,17 +92,6 @@ pub(super) struct Flows<K> {
 }
 
 impl<K: Copy + PartialEq> Flows<K> {
-    pub(crate) fn new() -> Self {
-        Flows {
-            resources: Vec::new(),
-            busy: Vec::new(),
-            flows: Vec::new(),
-            has_changed: false,
-            now: SimTime::ZERO,
-            sampled_at: SimTime::ZERO,
-        }
-    }
-
     /// Adds a resource with a limit in bytes per second, or with none so far.
     pub(crate) fn add_resource(&mut self, resource: Resource, limit: Option<u64>) -> ResourceId {
         self.resources.push(Shared {
@@ -328,7 +317,7 @@ mod tests {
             limits in prop::collection::vec(1u64..10_000_000_000, 6),
             routes in prop::collection::vec(prop::collection::btree_set(0..6usize, 1..4), 1..20),
         ) {
-            let mut flows = Flows::new();
+            let mut flows = Flows::default();
             for &limit in &limits {
                 flows.add_resource(Resource::Disk(0), Some(limit));
             }

@@ -56,7 +56,7 @@ pub(super) struct Transfers {
 
 impl Transfers {
     pub(crate) fn new(spec: &ClusterSpec) -> Self {
-        let mut flows = Flows::new();
+        let mut flows = Flows::default();
         let [slow_card, slow_disk] = [Device::Card, Device::Disk].map(|device| {
             spec.faults
                 .iter()

@@ -176,7 +176,8 @@ impl Test {
         };
         change(&mut settings);
         let partitions = FIRST..FIRST + leaders.len() as u32;
-        let leaders = VersionedLeaders::new(1, leaders.iter().copied());
+        let leaders =
+            VersionedLeaders::new(1, leaders.iter().map(|&broker| Leader { broker, epoch: 0 }));
         let producer = Producer::new(settings, partitions, 3, leaders.newest());
         let world = World {
             leaders,
