@@ -5,15 +5,6 @@
 use super::batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use crate::types::{Offset, TimeMs};
 
-/// The timestamp that is stored in each record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum RecordTimes {
-    /// Each keeps the timestamp that it was sent with.
-    AsSent,
-    /// All get this timestamp.
-    All(TimeMs),
-}
-
 /// An accepted batch in the log. It stores no records, so its methods take the record as sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StoredBatch {
@@ -29,7 +20,8 @@ pub struct StoredBatch {
     pub max_timestamp: TimeMs,
     /// The broker rebuilt the batch instead of changing it in place.
     pub rebuilt: bool,
-    pub(super) times: RecordTimes,
+    /// The timestamp that is stored in every record; `None` if each keeps its own.
+    pub(super) times: Option<TimeMs>,
     /// The type bit that the broker wrote into every record; `None` if they keep their own.
     pub(super) types: Option<TimestampType>,
     pub(super) has_timestamps: bool,
@@ -40,9 +32,9 @@ impl StoredBatch {
     #[inline]
     pub fn inner_timestamp(&self, record: &SentRecord) -> TimeMs {
         match self.times {
-            RecordTimes::AsSent if self.has_timestamps => record.timestamp,
-            RecordTimes::AsSent => NO_TIMESTAMP,
-            RecordTimes::All(timestamp) => timestamp,
+            None if self.has_timestamps => record.timestamp,
+            None => NO_TIMESTAMP,
+            Some(timestamp) => timestamp,
         }
     }
 

@@ -7,7 +7,7 @@
 use super::batch::{BatchHeader, Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use super::error::{RecordFault, RejectedRecord, TimestampError};
 use super::policy::{TimestampPolicy, TimestampRules};
-use super::stored::{RecordTimes, StoredBatch};
+use super::stored::StoredBatch;
 use crate::types::{Offset, TimeMs};
 
 /// Validates a batch that would be appended at `base_offset` when the leader's clock reads `now`,
@@ -193,11 +193,7 @@ fn store_3026(
         header,
         max_timestamp: if overwritten { now } else { largest(batch) },
         rebuilt: compression != batch.compression,
-        times: if overwritten && header.is_none() {
-            RecordTimes::All(now)
-        } else {
-            RecordTimes::AsSent
-        },
+        times: (overwritten && header.is_none()).then_some(now),
         types: Some(if header.is_some() {
             TimestampType::CreateTime
         } else {
@@ -216,7 +212,7 @@ fn stored(batch: &SentBatch<'_>, compression: Compression, base_offset: Offset) 
         header: None,
         max_timestamp: NO_TIMESTAMP,
         rebuilt: false,
-        times: RecordTimes::AsSent,
+        times: None,
         types: None,
         has_timestamps: batch.has_timestamps,
     }
@@ -252,11 +248,7 @@ fn store_0_10(
         header,
         max_timestamp,
         rebuilt,
-        times: if uncompressed && overwritten {
-            RecordTimes::All(now)
-        } else {
-            RecordTimes::AsSent
-        },
+        times: (uncompressed && overwritten).then_some(now),
         types: if uncompressed {
             Some(policy.timestamp_type)
         } else {
@@ -303,11 +295,7 @@ fn store_format_2(
         }),
         max_timestamp,
         rebuilt,
-        times: if rebuilt && is_marked_log_append_time {
-            RecordTimes::All(batch.header.max_timestamp)
-        } else {
-            RecordTimes::AsSent
-        },
+        times: (rebuilt && is_marked_log_append_time).then_some(batch.header.max_timestamp),
         types: Some(policy.timestamp_type),
         ..stored(batch, compression, base)
     }
