@@ -31,13 +31,13 @@ const LARGE: [(&str, usize); 7] = [
         8,
     ),
     ("mirror-lag --all", 6 * (6 * 9 + 1)),
-    ("share-lag --all", 6 * 8 * 10),
+    ("share-lag --all", 6 * 8 * 11),
     // The pairs of faults with a violation that neither fault has alone.
     (
         "mirror-lag --condition restart+source-recreated --condition gaps+source-recreated",
         2 * 3 * 9,
     ),
-    ("share-lag --condition fail-over+response-lost", 2 * 10),
+    ("share-lag --condition fail-over+response-lost", 2 * 11),
 ];
 
 fn assert_as_expected(checks: &[(&str, usize)]) {
