@@ -240,8 +240,13 @@ impl RecoveryCheck {
         self.last_fault_end.filter(|_| !self.is_fault_active())
     }
 
-    /// Returns [`super::Findings::recovery_time`]. `outages` are those of the whole cluster.
-    pub(super) fn longest_recovery(&self, outages: &Timeline) -> Option<SimDuration> {
+    /// Returns [`super::Findings::recovery_time`]. `outages` are those of the whole cluster,
+    /// and every record is late after `late_after`.
+    pub(super) fn longest_recovery(
+        &self,
+        outages: &Timeline,
+        late_after: SimDuration,
+    ) -> Option<SimDuration> {
         let last = self.quiet_since()?..SimTime::MAX;
         if self.partitions.iter().any(|it| it.failing_since.is_some()) {
             return None;
@@ -256,7 +261,9 @@ impl RecoveryCheck {
             if healed_at <= quiet.start {
                 so_far = SimDuration::ZERO;
             }
-            let begun = &trouble[..trouble.partition_point(|it| it.from < quiet.end)];
+            // The next fault's outage begins before that fault, with the records that are in flight.
+            let latest = quiet.start.max(quiet.end - late_after);
+            let begun = &trouble[..trouble.partition_point(|it| it.from <= latest)];
             healed_at = begun.last().map_or(healed_at, |it| it.until);
             so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
             longest = longest.max(so_far);
@@ -335,23 +342,36 @@ impl RecoveryCheck {
 mod tests {
     use super::*;
 
+    /// Returns the recovery time. Each period is a start and an end. All are in milliseconds.
+    fn recovery_ms(faults: &[(u64, u64)], outages: &[(u64, u64)]) -> u64 {
+        let (mut check, mut timeline) = (RecoveryCheck::new(1), Timeline::default());
+        for &(from, until) in faults {
+            check.fault_started(SimTime::from_millis(from));
+            check.fault_ended(SimTime::from_millis(until));
+        }
+        for &(from, until) in outages {
+            let [from, until] = [from, until].map(SimTime::from_millis);
+            timeline.add(Outage {
+                from,
+                until,
+                ..Outage::default()
+            });
+        }
+        let longest = check.longest_recovery(&timeline, SimDuration::from_millis(5));
+        longest.unwrap().as_nanos() / 1_000_000
+    }
+
     #[test]
     fn a_later_fault_hides_no_recovery() {
-        // A fault from 10 s to 20 s causes an outage until 50 s. The second fault lasts for 1 s.
-        let outage = Outage {
-            from: SimTime::from_secs(10),
-            until: SimTime::from_secs(50),
-            ..Outage::default()
-        };
-        for (second_s, expected_s) in [(45, 29), (80, 30)] {
-            let (mut check, mut outages) = (RecoveryCheck::new(1), Timeline::default());
-            outages.add(outage);
-            for (from, until) in [(10, 20), (second_s, second_s + 1)] {
-                check.fault_started(SimTime::from_secs(from));
-                check.fault_ended(SimTime::from_secs(until));
-            }
-            let expected = SimDuration::from_secs(expected_s);
-            assert_eq!(check.longest_recovery(&outages), Some(expected));
-        }
+        assert_eq!(recovery_ms(&[(10, 20), (45, 46)], &[(10, 50)]), 29);
+        assert_eq!(recovery_ms(&[(10, 20), (80, 81)], &[(10, 50)]), 30);
+    }
+
+    #[test]
+    fn a_record_in_flight_at_the_next_fault_is_no_part_of_a_recovery() {
+        assert_eq!(
+            recovery_ms(&[(10, 20), (100, 110)], &[(9, 21), (99, 112)]),
+            2
+        );
     }
 }

@@ -114,14 +114,18 @@ fn with_missed_latency(
     weight: impl Fn(f64) -> f64,
 ) -> Option<Reading> {
     let outages = &summary.history.outages;
-    let missed = outages.with_missed().total() - outages.observed.total();
+    let all = outages.with_missed();
+    let missed = all.total() - outages.observed.total();
     match latency(summary, of)? {
         Reading::Exact(MetricValue::Nanos(nanos)) if missed > outages.threshold => {
             let load_ns = summary.at(ReadAt::EndOfLoad).duration_ns as f64;
-            let fraction =
-                missed.as_nanos() as f64 / load_ns / outages.partitions_with_producers as f64;
+            let partitions = all.partitions.iter().zip(&outages.observed.partitions);
+            let fractions = partitions.map(|(all, seen)| {
+                ((all.total() - seen.total()).as_nanos() as f64 / load_ns).min(1.0)
+            });
+            let fraction = fractions.sum::<f64>() / outages.partitions_with_producers as f64;
             let (value, longest) = (SimDuration::from_nanos(nanos), outages.impaired.longest());
-            let rise_ns = missed.min(longest).as_nanos() as f64 * weight(fraction.min(1.0));
+            let rise_ns = missed.min(longest).as_nanos() as f64 * weight(fraction);
             let corrected = longest.min(value + SimDuration::from_nanos(rise_ns as u64));
             observed(value, corrected, SimDuration::ZERO)
         }
