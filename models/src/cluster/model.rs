@@ -214,7 +214,7 @@ impl Cluster {
         step: Step,
         choices: &mut Choices,
         moments: Option<&mut Vec<Moment>>,
-    ) -> Option<(State, PropertySet)> {
+    ) -> Option<Action> {
         let run = Run {
             handlers: &self.handlers,
             guarantees: &self.guarantees,
@@ -226,20 +226,21 @@ impl Cluster {
             moments,
             urgent: Default::default(),
         };
-        run.take(step)
+        let (next, checked) = run.take(step)?;
+        Some(Action {
+            step,
+            choices: choices.rewound(),
+            next,
+            checked,
+        })
     }
 
     /// Calls `visit` with each possible action, even if it changes nothing.
     pub(crate) fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
         for step in self.steps(state) {
             Choices::for_each(|choices| {
-                if let Some((next, checked)) = self.take(state, step, choices, None) {
-                    visit(Action {
-                        step,
-                        choices: choices.rewound(),
-                        next,
-                        checked,
-                    });
+                if let Some(action) = self.take(state, step, choices, None) {
+                    visit(action);
                 }
             });
         }
@@ -262,15 +263,8 @@ impl Cluster {
         for step in self.steps(&state) {
             if !matches!(step, Step::Produce(..))
                 && self.steps(&state).contains(&step)
-                && let Some((next, checked)) =
-                    self.take(&state, step, &mut Choices::default(), None)
+                && let Some(action) = self.take(&state, step, &mut Choices::default(), None)
             {
-                let action = Action {
-                    step,
-                    choices: Choices::default(),
-                    next,
-                    checked,
-                };
                 visit(&state, &action);
                 state = action.next;
             }

@@ -24,6 +24,7 @@ pub struct SimTime(u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimDuration(u64);
 
+/// Adds the units, and the arithmetic with a duration.
 macro_rules! units {
     ($name:ident) => {
         impl $name {
@@ -74,6 +75,31 @@ macro_rules! units {
                 self.0 / NANOS_PER_SEC
             }
         }
+
+        impl Add<SimDuration> for $name {
+            type Output = Self;
+
+            #[inline]
+            fn add(self, rhs: SimDuration) -> Self {
+                Self(self.0.saturating_add(rhs.0))
+            }
+        }
+
+        impl Sub<SimDuration> for $name {
+            type Output = Self;
+
+            #[inline]
+            fn sub(self, rhs: SimDuration) -> Self {
+                Self(self.0.saturating_sub(rhs.0))
+            }
+        }
+
+        impl AddAssign<SimDuration> for $name {
+            #[inline]
+            fn add_assign(&mut self, rhs: SimDuration) {
+                *self = *self + rhs;
+            }
+        }
     };
 }
 
@@ -93,62 +119,12 @@ impl SimDuration {
     }
 }
 
-impl Add<SimDuration> for SimTime {
-    type Output = SimTime;
-
-    #[inline]
-    fn add(self, rhs: SimDuration) -> SimTime {
-        SimTime(self.0.saturating_add(rhs.0))
-    }
-}
-
-impl AddAssign<SimDuration> for SimTime {
-    #[inline]
-    fn add_assign(&mut self, rhs: SimDuration) {
-        *self = *self + rhs;
-    }
-}
-
-impl Sub<SimDuration> for SimTime {
-    type Output = SimTime;
-
-    #[inline]
-    fn sub(self, rhs: SimDuration) -> SimTime {
-        SimTime(self.0.saturating_sub(rhs.0))
-    }
-}
-
 impl Sub for SimTime {
     type Output = SimDuration;
 
     /// Returns 0 if `rhs` is later.
     #[inline]
     fn sub(self, rhs: SimTime) -> SimDuration {
-        SimDuration(self.0.saturating_sub(rhs.0))
-    }
-}
-
-impl Add for SimDuration {
-    type Output = SimDuration;
-
-    #[inline]
-    fn add(self, rhs: SimDuration) -> SimDuration {
-        SimDuration(self.0.saturating_add(rhs.0))
-    }
-}
-
-impl AddAssign for SimDuration {
-    #[inline]
-    fn add_assign(&mut self, rhs: SimDuration) {
-        *self = *self + rhs;
-    }
-}
-
-impl Sub for SimDuration {
-    type Output = SimDuration;
-
-    #[inline]
-    fn sub(self, rhs: SimDuration) -> SimDuration {
         SimDuration(self.0.saturating_sub(rhs.0))
     }
 }
@@ -214,13 +190,9 @@ impl fmt::Display for SimDuration {
         };
         let whole = self.0 / nanos_per_unit;
         let rest = self.0 % nanos_per_unit;
-        let text = if rest == 0 {
-            format!("{whole}{unit}")
-        } else {
-            let decimals = format!("{rest:0digits$}");
-            format!("{whole}.{}{unit}", decimals.trim_end_matches('0'))
-        };
-        f.pad(&text)
+        let number = format!("{whole}.{rest:0digits$}");
+        let number = number.trim_end_matches('0').trim_end_matches('.');
+        f.pad(&format!("{number}{unit}"))
     }
 }
 

@@ -20,7 +20,7 @@ use crate::protocol::node::{
 };
 use crate::protocol::{Acks, ProduceError};
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
-use crate::summary::{ProducerCount, WaitEnd};
+use crate::summary::{RunSummary, WaitEnd};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Producer {
@@ -306,20 +306,21 @@ impl ClientEffects<'_, '_> {
     }
 
     fn end_wait(&mut self, partition: u32, end: WaitEnd) {
-        self.count(ProducerCount::WaitEnded(PartitionIndex(partition), end));
+        let now = self.cx.now;
+        self.stats()
+            .add_wait_end(PartitionIndex(partition), end, now);
     }
 
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
     fn count_failure(&mut self) {
         if self.sockets.callbacks.is_none() {
-            self.count(ProducerCount::Failed);
+            self.stats().requests_failed += 1;
         }
     }
 
     #[inline(always)]
-    fn count(&mut self, count: ProducerCount) {
-        self.cx
-            .report(|monitor, out| monitor.stats.count(count, out.now));
+    fn stats(&mut self) -> &mut RunSummary {
+        &mut self.cx.environment.monitor.stats
     }
 }
 
@@ -408,12 +409,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn created(&mut self) {
-        self.count(ProducerCount::Created);
+        self.stats().requests += 1;
     }
 
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.call_back(batch, None);
-        self.count(ProducerCount::Acknowledged(batch.records));
+        self.stats().requests_acked += 1;
+        self.stats().records_acked += u64::from(batch.records);
         self.cx.emit(RecordEvent::Acknowledged {
             retries: batch.attempts,
             batch: self.records(batch),
@@ -421,7 +423,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
-        self.count(ProducerCount::Error(error));
+        self.stats().produce_errors.count(error);
         if error == ProduceError::RequestTimedOut {
             self.timed_out(batch.partition, "request.timeout.ms");
         }
@@ -438,7 +440,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn retries(&mut self) {
-        self.count(ProducerCount::Retried);
+        self.stats().request_retries += 1;
     }
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
@@ -458,7 +460,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn too_large(&mut self, setting: &'static str) {
-        self.count(ProducerCount::TooLarge(setting));
+        *self.stats().too_large.entry(setting).or_default() += 1;
     }
 
     fn refused(&mut self, partition: u32, records: u32) {
@@ -471,7 +473,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         } else {
             self.timed_out(partition, "max.block.ms");
         }
-        self.count(ProducerCount::Created);
+        self.created();
         self.count_failure();
         self.cx.emit(RecordEvent::Refused {
             stream: self.stream(partition),

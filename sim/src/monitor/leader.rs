@@ -169,10 +169,7 @@ impl Monitor {
             NodeEvent::IsrChecking { replica, late } => {
                 let (partition, state) = (replica.partition(), replica.state());
                 let settings = replica.settings(config);
-                for slot in state
-                    .follower_slots()
-                    .filter(|&slot| state.isr().contains(slot))
-                {
+                for slot in state.isr_followers() {
                     let known = *state.follower(slot);
                     out.emit(Event::IsrCheck {
                         partition,

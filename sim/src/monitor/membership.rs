@@ -186,13 +186,8 @@ impl Membership {
 
 /// Returns the followers in the ISR that no proposal removes.
 fn staying(leader: &Leader) -> ReplicaSet {
-    let members = leader
-        .isr()
-        .intersection(leader.proposed_isr().unwrap_or(leader.isr()));
-    leader
-        .follower_slots()
-        .filter(|&slot| members.contains(slot))
-        .collect()
+    let proposed = leader.proposed_isr().unwrap_or(leader.isr());
+    ReplicaSet::from_iter(leader.isr_followers()).intersection(proposed)
 }
 
 impl Monitor {
@@ -281,10 +276,7 @@ impl Monitor {
     #[inline(never)]
     fn check_members(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
         let (partition, leader) = (replica.partition(), replica.state());
-        for slot in leader
-            .follower_slots()
-            .filter(|&slot| leader.isr().contains(slot))
-        {
+        for slot in leader.isr_followers() {
             self.check_g1(partition, slot, leader.high_watermark(), out);
         }
         if Property::StaysInIsr.applies(&Subject::of(&out.config.profile)) {

@@ -464,10 +464,14 @@ impl Monitor {
                 };
                 self.publish(proposal, out);
             }
-            NodeEvent::IsrChecking { .. }
-            | NodeEvent::TooLarge(_)
-            | NodeEvent::ConsumerGap(_)
-            | NodeEvent::ConsumerMoved { .. } => self.count(event),
+            NodeEvent::IsrChecking { replica, .. } => {
+                self.stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
+            }
+            NodeEvent::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
+            NodeEvent::ConsumerGap(gap) => self.on_consumer_gap(gap),
+            NodeEvent::ConsumerMoved { is_rewind, .. } => {
+                self.stats.consumers.rewinds += u64::from(is_rewind)
+            }
             NodeEvent::IsrChecked(_)
             | NodeEvent::FollowerLog { .. }
             | NodeEvent::RetentionSkewed { .. }
@@ -475,22 +479,6 @@ impl Monitor {
             | NodeEvent::BatchCommitted(_)
             | NodeEvent::FetchServed
             | NodeEvent::FetchWaits => {}
-        }
-    }
-
-    #[inline(always)]
-    fn count(&mut self, event: &NodeEvent<'_>) {
-        let stats = &mut self.stats;
-        match *event {
-            NodeEvent::IsrChecking { replica, .. } if replica.state().isr().len() > 1 => {
-                stats.exercised.isr_checks += 1
-            }
-            NodeEvent::TooLarge(setting) => *stats.too_large.entry(setting).or_default() += 1,
-            NodeEvent::ConsumerGap(gap) => {
-                stats.consumers.gap_max_ns = stats.consumers.gap_max_ns.max(gap.as_nanos())
-            }
-            NodeEvent::ConsumerMoved { is_rewind, .. } if is_rewind => stats.consumers.rewinds += 1,
-            _ => {}
         }
     }
 
@@ -506,6 +494,11 @@ impl Monitor {
             .membership
             .on_violation(property, cause);
         self.record(partition, property, Evaluation::Violated(cause), out);
+    }
+
+    fn on_consumer_gap(&mut self, gap: SimDuration) {
+        let longest = &mut self.stats.consumers.gap_max_ns;
+        *longest = gap.as_nanos().max(*longest);
     }
 
     /// Records a message that is sent at `now` and will arrive at `arrives`, if that is known yet.
@@ -607,7 +600,7 @@ impl Monitor {
             .map(|time| time.as_nanos());
         for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
             if view.latest_leader(partition).1.log_end_offset > offset {
-                self.count(&NodeEvent::ConsumerGap(now - up_to_date));
+                self.on_consumer_gap(now - up_to_date);
             }
         }
         let out = &mut Reporter {

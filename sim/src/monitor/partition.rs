@@ -258,7 +258,6 @@ impl Monitor {
         by: IsrAuthor,
     ) {
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
-        self.partitions[partition].needs_comparison = true;
         if old_isr != new_isr {
             self.isr_updates.push(IsrUpdate {
                 partition,
@@ -267,7 +266,7 @@ impl Monitor {
                 by,
             });
         }
-        self.changed_partitions.push(partition);
+        self.recheck(partition);
     }
 
     /// `log` is the leader's log, and `follower_state` returns its state of a follower.
@@ -289,21 +288,21 @@ impl Monitor {
         let stats = &mut self.stats;
         let removed = old_isr.without(new_isr);
         let (kind, slots) = if removed.is_empty() {
-            (IsrChangeKind::Expand, new_isr.without(old_isr))
+            let added = new_isr.without(old_isr);
+            stats.isr_expands += added.len() as u64;
+            stats.flaps += added.intersection(record.removed).len() as u64;
+            record.removed = record.removed.without(added);
+            (IsrChangeKind::Expand, added)
         } else {
-            (IsrChangeKind::Shrink, removed)
-        };
-        if removed.is_empty() {
-            stats.isr_expands += slots.len() as u64;
-            stats.flaps += slots.intersection(record.removed).len() as u64;
-            record.removed = record.removed.without(slots);
-        } else {
-            stats.isr_shrinks += slots.len() as u64;
+            stats.isr_shrinks += removed.len() as u64;
             stats.isr_shrinks_by_leader += u64::from(by == IsrAuthor::Leader);
             stats.first_shrink.get_or_insert(now);
-            record.removed = record.removed.union(slots).without(new_isr);
-            slots.iter().for_each(|slot| record.removed_at[slot] = now);
-        }
+            record.removed = record.removed.union(removed).without(new_isr);
+            removed
+                .iter()
+                .for_each(|slot| record.removed_at[slot] = now);
+            (IsrChangeKind::Shrink, removed)
+        };
         stats.last_isr_change = Some(now);
         // A leader keeps no follower state for itself.
         let leader = (by != IsrAuthor::Leader).then_some(record.latest);

@@ -71,8 +71,8 @@ impl Progress {
             }
         }
         leader
-            .follower_slots()
-            .filter(|&slot| leader.isr().contains(slot) && self.fetched[slot] < self.overdue_end)
+            .isr_followers()
+            .filter(|&slot| self.fetched[slot] < self.overdue_end)
             .collect()
     }
 }

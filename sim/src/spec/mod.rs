@@ -176,7 +176,7 @@ impl ClusterSpec {
     /// Returns about how long the controller and a broker need to change all its partitions.
     fn failover_time(&self) -> SimDuration {
         let settings = &self.replication;
-        let count = self.all_partitions().count();
+        let count = self.partitions().count();
         let mut each = settings.metadata_partition_time;
         if let ControllerRules::ZooKeeper(rules) = self.profile.controller {
             each += rules.election_time(settings.controller_partition_time, count);

@@ -11,7 +11,6 @@ mod invariant;
 mod lag;
 pub mod metric;
 mod operation;
-mod producer;
 mod properties;
 mod trend;
 
@@ -23,7 +22,6 @@ pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use operation::OperationSummary;
-pub(crate) use producer::ProducerCount;
 pub use properties::PropertyHistory;
 pub(crate) use trend::Trend;
 
@@ -315,6 +313,18 @@ impl RunSummary {
             all[index].add(stats);
         }
         self.timestamps.add(stats);
+    }
+
+    /// Records how a producer's wait ended, at most once per second for each partition and reason.
+    pub(crate) fn add_wait_end(&mut self, partition: PartitionIndex, end: WaitEnd, now: SimTime) {
+        /// Bounds the memory of [`RunSummary::wait_ends`].
+        const WAIT_ENDS_MAX: usize = 100_000;
+        let entry = |at_ns| (partition, at_ns, end);
+        let since_ns = now.as_nanos().saturating_sub(1_000_000_000);
+        let mut recent = self.wait_ends.range(entry(since_ns)..entry(u64::MAX));
+        if !recent.any(|it| it.2 == end) && self.wait_ends.len() < WAIT_ENDS_MAX {
+            self.wait_ends.insert(entry(now.as_nanos()));
+        }
     }
 
     /// Returns a copy whose timestamp statistics cover only one topic.

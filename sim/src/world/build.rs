@@ -42,9 +42,7 @@ impl Cluster {
         spec.check()?;
         let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
         let longest_run = spec.duration + spec.settling_limit();
-        let assigned = spec
-            .all_partitions()
-            .map(|(topic, number)| topic.partitions[number].replicas.len());
+        let assigned = spec.partitions().map(|partition| partition.replicas.len());
         let (mut controller, epochs) = setup::controller(&config, assigned);
         let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
         for (partition, (topic, number)) in PartitionIndex::enumerate(spec.all_partitions()) {

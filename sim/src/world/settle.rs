@@ -181,10 +181,7 @@ impl Cluster {
         leaders.any(|leader| {
             let broker = &self.brokers[leader.broker];
             let state = broker.replica(leader.replica).state();
-            let mut members = state
-                .follower_slots()
-                .filter(|&it| state.isr().contains(it));
-            members.any(|slot| {
+            state.isr_followers().any(|slot| {
                 let follower = broker.follower(leader.replica, slot, &self.config);
                 follower.last_fetch_time.max(follower.last_caught_up) < needed
             })

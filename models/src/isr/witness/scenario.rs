@@ -9,7 +9,7 @@ use isrlab_scenarios::file::{
     Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
+use isrlab_sim::protocol::{Acks, LeaderSettings, Profile, ReplicaSet};
 use isrlab_sim::spec::invariant::StateQuantity;
 
 use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot, TimedEvent};
@@ -210,10 +210,6 @@ fn broker_ids(slots: ReplicaSet) -> Vec<i32> {
     slots.iter().map(broker_id).collect()
 }
 
-fn log_ends(leader: Offset, followers: &[Offset]) -> Option<Vec<Offset>> {
-    Some([&[leader], followers].concat())
-}
-
 /// Returns the leader, then the followers.
 fn brokers(schedule: &Schedule) -> Vec<Broker> {
     let (setting, period) = (&schedule.setting, schedule.setting.period);
@@ -270,7 +266,7 @@ fn topic(schedule: &Schedule) -> Topic {
     Topic {
         start: Some(TopicStart::Elected),
         earlier_isr: Some(broker_ids(isr)),
-        earlier_log_ends: log_ends(log_end_offset, actual_leo),
+        earlier_log_ends: Some([&[log_end_offset], &actual_leo[..]].concat()),
         earlier_high_watermark: Some(high_watermark),
         earlier_caught_up_before: Some(ages.collect()),
         earlier_fetched_at_log_ends: Some(fetched_at.collect()),

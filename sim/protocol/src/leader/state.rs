@@ -102,6 +102,13 @@ impl<const R: usize> PartitionLeader<R> {
         self.replicas.without(ReplicaSet::only(self.slot())).iter()
     }
 
+    /// The slots of the followers that are in the ISR.
+    #[inline]
+    pub fn isr_followers(&self) -> impl Iterator<Item = ReplicaSlot> {
+        self.follower_slots()
+            .filter(|&slot| self.isr().contains(slot))
+    }
+
     /// Overwrites the state of a follower.
     pub fn set_follower(&mut self, slot: ReplicaSlot, state: FollowerState) {
         self.followers[slot] = state;

@@ -417,10 +417,7 @@ impl Consumer {
 
     fn socket(&self, broker: BrokerId) -> Socket {
         let connection = ConnectionId(self.first_link.0 + u32::from(broker.0));
-        Socket {
-            connection,
-            generation: self.connections[broker].generation,
-        }
+        Socket::new(connection, self.generation(broker))
     }
 
     /// Sends a request that times out at `timeout_at`.
@@ -652,9 +649,8 @@ impl Consumer {
                 .client
                 .producer
                 .reconnect_backoff(connection.failures.into());
-        self.metadata_request = self
-            .metadata_request
-            .filter(|&(target, _)| target != broker);
+        self.metadata_request
+            .take_if(|(target, _)| *target == broker);
         self.fetch_if_leader(broker, cx);
         self.refresh_metadata(cx);
     }

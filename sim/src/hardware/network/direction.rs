@@ -31,7 +31,7 @@ pub(super) struct Direction {
 
 /// TCP sends at most one window per round trip. The window follows the smaller of the sender's send buffer
 /// and the receiver's receive buffer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Window {
     bytes: u64,
     /// The Kafka settings of the two buffers, the smaller first.
@@ -55,10 +55,8 @@ impl Window {
             // Linux doubles the setting, and uses a part for bookkeeping (socket(7)). We measured this factor.
             bytes: bytes + bytes / 4,
             settings: buffers.map(|(_, setting)| setting),
-            delays: Vec::new(),
             round_trip,
-            empty_at: SimTime::ZERO,
-            meter: None,
+            ..Self::default()
         }
     }
 

@@ -58,9 +58,8 @@ impl MetricValue {
     /// 2^53 lose their last digits.
     pub fn as_f64(self) -> f64 {
         match self {
-            MetricValue::Count(count) => count as f64,
+            MetricValue::Count(count) | MetricValue::Millis(count) => count as f64,
             MetricValue::Nanos(nanos) => nanos as f64 / 1e6,
-            MetricValue::Millis(millis) => millis as f64,
             MetricValue::PerSecond(rate) => rate,
         }
     }
@@ -74,11 +73,8 @@ impl fmt::Display for MetricValue {
             MetricValue::Count(count) | MetricValue::Millis(count) => fmt::Display::fmt(&count, f),
             MetricValue::Nanos(nanos) => {
                 let (whole, part) = (nanos / 1_000_000, nanos % 1_000_000);
-                if part == 0 {
-                    return f.pad(&whole.to_string());
-                }
-                let decimals = format!("{part:06}");
-                f.pad(&format!("{whole}.{}", decimals.trim_end_matches('0')))
+                let text = format!("{whole}.{part:06}");
+                f.pad(text.trim_end_matches('0').trim_end_matches('.'))
             }
             MetricValue::PerSecond(rate) => f.pad(&format!("{rate:.3}")),
         }

@@ -203,12 +203,8 @@ impl ZooKeeperController {
         for broker in (0..self.brokers.len() as u16).map(BrokerId) {
             let preferred = self.partitions.iter().map(|partition| &partition.state);
             let preferred = preferred.filter(|state| state.replicas.first() == Some(&broker));
-            let (count, not_led) = preferred.fold((0, 0), |(count, not_led), state| {
-                (
-                    count + 1,
-                    not_led + usize::from(state.leader != Some(broker)),
-                )
-            });
+            let count = preferred.clone().count();
+            let not_led = preferred.filter(|it| !it.has_preferred_leader()).count();
             if not_led * 100 > count * IMBALANCE_PERCENT {
                 self.begin(Task::Prefer(broker), "preferred-election", now_ms);
             }
