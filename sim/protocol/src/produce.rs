@@ -45,6 +45,24 @@ named_enum! {
 }
 
 impl ProduceError {
+    /// Returns Kafka's error code, or `None` if no broker sends the error.
+    pub fn kafka_code(self) -> Option<i16> {
+        match self {
+            ProduceError::NotEnoughReplicas => Some(19),
+            ProduceError::NotEnoughReplicasAfterAppend => Some(20),
+            ProduceError::NotLeaderOrFollower => Some(6),
+            ProduceError::InvalidTimestamp => Some(32),
+            ProduceError::TimestampExceededThreshold | ProduceError::RecordTooLarge => None,
+            ProduceError::UnknownServerError => Some(-1),
+            ProduceError::RequestTimedOut => Some(7),
+            ProduceError::NetworkException => Some(13),
+            ProduceError::UnknownTopicOrPartition => Some(3),
+            ProduceError::OutOfOrderSequenceNumber => Some(45),
+            ProduceError::MessageTooLarge => Some(10),
+            ProduceError::RecordListTooLarge => Some(18),
+        }
+    }
+
     /// Whether it is a `RetriableException`. An idempotent producer also retries
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
     pub fn is_retriable(self) -> bool {
@@ -96,6 +114,22 @@ pub(crate) fn sequence_precedes(one: u32, other: u32) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_have_kafkas_names_and_codes() {
+        let actual = [
+            ProduceError::NotEnoughReplicas,
+            ProduceError::NotEnoughReplicasAfterAppend,
+            ProduceError::NotLeaderOrFollower,
+        ]
+        .map(|error| (error.name(), error.kafka_code()));
+        let expected = [
+            ("NOT_ENOUGH_REPLICAS", Some(19)),
+            ("NOT_ENOUGH_REPLICAS_AFTER_APPEND", Some(20)),
+            ("NOT_LEADER_OR_FOLLOWER", Some(6)),
+        ];
+        assert_eq!(actual, expected);
+    }
 
     #[test]
     fn acks_round_trip_by_name() {

@@ -224,6 +224,7 @@ fn a_failed_summary_affects_only_its_partition() {
     ]
     .map(|summary| share_offset(summary, Some(20)));
     assert_eq!(responses.map(|response| response.lag), [7, UNKNOWN_LAG, 7]);
+    assert_eq!(responses.map(|response| response.error_code), [0, 15, 0]);
     assert_eq!(responses[1].start_offset, UNINITIALIZED_OFFSET);
 }
 

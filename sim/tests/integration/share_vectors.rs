@@ -76,10 +76,7 @@ struct State {
 }
 
 fn state_of(id: i8) -> RecordState {
-    RecordState::ALL
-        .into_iter()
-        .find(|it| it.id() == id)
-        .expect("a record state")
+    RecordState::of_id(id).expect("a record state")
 }
 
 fn decode(batches: &[Batch]) -> Vec<StateBatch> {
@@ -89,20 +86,6 @@ fn decode(batches: &[Batch]) -> Vec<StateBatch> {
         delivery_count,
     };
     batches.iter().map(decode).collect()
-}
-
-fn persister_error(name: &str) -> PersisterError {
-    use PersisterError::*;
-    match name {
-        "FENCED_STATE_EPOCH" => FencedStateEpoch,
-        "FENCED_LEADER_EPOCH" => FencedLeaderEpoch,
-        "NOT_COORDINATOR" | "COORDINATOR_NOT_AVAILABLE" | "COORDINATOR_LOAD_IN_PROGRESS" => {
-            CoordinatorNotAvailable
-        }
-        "GROUP_ID_NOT_FOUND" => GroupIdNotFound,
-        "UNKNOWN_TOPIC_OR_PARTITION" => UnknownPartition,
-        _ => UnknownServerError,
-    }
 }
 
 fn encode(batches: &[StateBatch]) -> Vec<Batch> {
@@ -223,7 +206,7 @@ impl Group {
         let epoch = self.leader.epochs().0 + 1;
         self.leader = SharePartition::new(self.settings, epoch);
         let read = match &op.error {
-            Some(name) => Err(persister_error(name)),
+            Some(name) => Err(PersisterError::named(name)),
             None => self.persisted.read(epoch),
         };
         self.leader.initialize(read, 0)

@@ -201,23 +201,15 @@ fn the_error_has_name_code_and_range() {
         (
             TimestampRules::Proposed3026,
             "TimestampExceededThresholdException",
-            "TIMESTAMP_EXCEEDED_THRESHOLD",
+            None,
         ),
-        (
-            TimestampRules::V0_10,
-            "InvalidTimestampException",
-            "INVALID_TIMESTAMP",
-        ),
-        (
-            TimestampRules::V4_0,
-            "RecordValidationException",
-            "INVALID_TIMESTAMP",
-        ),
+        (TimestampRules::V0_10, "InvalidTimestampException", Some(32)),
+        (TimestampRules::V4_0, "RecordValidationException", Some(32)),
     ];
     for (rules, exception, code) in expected {
         let error = error(rules);
         assert_eq!(
-            (error.exception(), error.produce_error().name()),
+            (error.exception(), error.produce_error().kafka_code()),
             (exception, code)
         );
         assert_eq!(

@@ -56,6 +56,7 @@ struct Expect {
     offset_counter: i64,
     exception: Option<String>,
     error: Option<String>,
+    error_code: Option<i16>,
     message: Option<String>,
     record_errors: Option<Vec<RecordError>>,
     max_timestamp: Option<TimeMs>,
@@ -171,7 +172,11 @@ fn check_rejected(context: &str, error: &TimestampError, case: &Case) {
         expect.error.as_deref(),
         "{context}: error"
     );
-
+    assert_eq!(
+        produce_error.kafka_code(),
+        expect.error_code,
+        "{context}: error code"
+    );
     if let Some(expected) = &expect.record_errors {
         let got: Vec<usize> = error.records.iter().map(|record| record.index).collect();
         let indices: Vec<usize> = expected.iter().map(|record| record.index).collect();

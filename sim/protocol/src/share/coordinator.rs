@@ -20,6 +20,8 @@ pub struct ShareOffset {
     /// End offset − start offset − delivery complete count (KIP-1226), or [`UNKNOWN_LAG`]. An end
     /// offset older than the summary can make it negative.
     pub lag: i64,
+    /// Kafka's error code; 0: none.
+    pub error_code: i16,
 }
 
 /// Builds the response for one partition. `end_offset` is read *after* the summary; for a
@@ -35,11 +37,13 @@ pub fn share_offset(
             lag: end_offset
                 .and_then(|end| ShareFormula::Kip1226.evaluate(LagInputs::of_share(&summary, end)))
                 .unwrap_or(UNKNOWN_LAG),
+            error_code: 0,
         },
-        Err(_) => ShareOffset {
+        Err(error) => ShareOffset {
             start_offset: UNINITIALIZED_OFFSET,
             leader_epoch: 0,
             lag: UNKNOWN_LAG,
+            error_code: error.code(),
         },
     }
 }

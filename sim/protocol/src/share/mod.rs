@@ -17,6 +17,7 @@ mod partition;
 mod persister;
 mod record;
 mod rules;
+pub mod wire;
 
 pub use acknowledge::AcknowledgeBatch;
 pub use acquire::AcquiredRange;

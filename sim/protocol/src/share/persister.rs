@@ -61,6 +61,34 @@ pub enum PersisterError {
     UnknownServerError,
 }
 
+impl PersisterError {
+    /// Returns the leader's error for one of the share coordinator, by Kafka's name.
+    pub fn named(name: &str) -> Self {
+        match name {
+            "FENCED_STATE_EPOCH" => Self::FencedStateEpoch,
+            "FENCED_LEADER_EPOCH" => Self::FencedLeaderEpoch,
+            "NOT_COORDINATOR" | "COORDINATOR_NOT_AVAILABLE" | "COORDINATOR_LOAD_IN_PROGRESS" => {
+                Self::CoordinatorNotAvailable
+            }
+            "GROUP_ID_NOT_FOUND" => Self::GroupIdNotFound,
+            "UNKNOWN_TOPIC_OR_PARTITION" => Self::UnknownPartition,
+            _ => Self::UnknownServerError,
+        }
+    }
+
+    /// Kafka's error code.
+    pub(crate) fn code(self) -> i16 {
+        match self {
+            PersisterError::FencedLeaderEpoch => 74,
+            PersisterError::FencedStateEpoch => 124,
+            PersisterError::CoordinatorNotAvailable => 15,
+            PersisterError::UnknownPartition => 3,
+            PersisterError::GroupIdNotFound => 69,
+            PersisterError::UnknownServerError => -1,
+        }
+    }
+}
+
 /// A [`ShareState`] without its batches (ReadShareGroupStateSummary).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateSummary {

@@ -41,6 +41,11 @@ impl RecordState {
             RecordState::Archived => 4,
         }
     }
+
+    /// Returns the state with this id, if any.
+    pub fn of_id(id: i8) -> Option<RecordState> {
+        Self::ALL.into_iter().find(|state| state.id() == id)
+    }
 }
 
 /// An acquisition lock. Locks that end at the same time expire in the order of their numbers.

@@ -64,6 +64,38 @@ impl TimestampError {
     }
 }
 
+impl std::fmt::Display for TimestampError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: ", self.exception())?;
+        for (position, record) in self.records.iter().enumerate() {
+            let separator = if position == 0 { "" } else { "; " };
+            let RejectedRecord {
+                index, timestamp, ..
+            } = record;
+            match record.fault {
+                RecordFault::OutOfRange => write!(
+                    f,
+                    "{separator}the timestamp {timestamp} of record {index} is not in {}",
+                    self.allowed
+                )?,
+                RecordFault::MarkedLogAppendTime => write!(
+                    f,
+                    "{separator}record {index} is marked LogAppendTime, which a producer must not do"
+                )?,
+                RecordFault::Negative => {
+                    write!(
+                        f,
+                        "{separator}the timestamp {timestamp} of record {index} is negative"
+                    )?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl std::error::Error for TimestampError {}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,46 +125,41 @@ mod tests {
                 Proposed3026,
                 OutOfRange,
                 "TimestampExceededThresholdException",
-                "TIMESTAMP_EXCEEDED_THRESHOLD",
+                None,
             ),
-            (
-                V0_10,
-                OutOfRange,
-                "InvalidTimestampException",
-                "INVALID_TIMESTAMP",
-            ),
+            (V0_10, OutOfRange, "InvalidTimestampException", Some(32)),
             (
                 V0_10,
                 MarkedLogAppendTime,
                 "InvalidTimestampException",
-                "INVALID_TIMESTAMP",
+                Some(32),
             ),
-            (
-                V4_0,
-                OutOfRange,
-                "RecordValidationException",
-                "INVALID_TIMESTAMP",
-            ),
+            (V4_0, OutOfRange, "RecordValidationException", Some(32)),
             (
                 V4_0,
                 MarkedLogAppendTime,
                 "RecordValidationException",
-                "INVALID_TIMESTAMP",
+                Some(32),
             ),
-            (
-                V4_0,
-                Negative,
-                "IllegalArgumentException",
-                "UNKNOWN_SERVER_ERROR",
-            ),
+            (V4_0, Negative, "IllegalArgumentException", Some(-1)),
         ];
         for (rules, fault, exception, code) in cases {
             let error = error(rules, fault);
             assert_eq!(
-                (error.exception(), error.produce_error().name()),
+                (error.exception(), error.produce_error().kafka_code()),
                 (exception, code)
             );
             assert!(!error.produce_error().is_retriable());
         }
+    }
+
+    #[test]
+    fn the_message_names_records_and_range() {
+        let text = error(TimestampRules::V4_0, RecordFault::OutOfRange).to_string();
+        assert_eq!(
+            text,
+            "RecordValidationException: the timestamp -7 of record 1 is not in [0, 9]; \
+             the timestamp -7 of record 3 is not in [0, 9]"
+        );
     }
 }

@@ -109,6 +109,12 @@ pub struct AllowedTimes {
     pub to: TimeMs,
 }
 
+impl std::fmt::Display for AllowedTimes {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "[{}, {}]", self.from, self.to)
+    }
+}
+
 /// The values that the brokers or one topic set explicitly. Limits are in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimestampConfig {

@@ -11,6 +11,7 @@ pub(super) struct Index {
     pub leaderless: PartitionSet,
     /// Partitions that are not led by their first replica.
     pub imbalanced: PartitionSet,
+    pub reassigning: PartitionSet,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -61,6 +62,7 @@ impl Index {
         }
         self.leaderless.set(partition, new.leader.is_none());
         self.imbalanced.set(partition, !new.has_preferred_leader());
+        self.reassigning.set(partition, new.is_reassigning());
     }
 
     /// Removes a deleted partition from the indexes. `old` is its last state.

@@ -89,8 +89,7 @@ impl KraftController {
 
     /// The partitions whose reassignment has not ended.
     pub fn reassigning(&self) -> impl Iterator<Item = PartitionIndex> {
-        PartitionIndex::enumerate(&self.partitions)
-            .filter_map(|(index, it)| it.state.is_reassigning().then_some(index))
+        self.index.reassigning.iter()
     }
 
     pub(super) fn check_assignment(&self, replicas: &[BrokerId]) -> Result<(), ControllerError> {
