@@ -13,6 +13,9 @@ pub(crate) use quantity::Quantity;
 use crate::group::grouped;
 use crate::wording;
 
+/// A value for each point. A point has the index of a value of each varied key.
+type ByPoint<T> = BTreeMap<Vec<usize>, T>;
+
 /// Without `--plot`, metrics that differ between cells are added up to this number, or one less in a large grid.
 const METRICS_MAX: usize = 3;
 
@@ -77,7 +80,7 @@ impl<'a> Grid<'a> {
     pub(crate) fn by_profile<T: PartialEq>(
         &self,
         value: impl Fn(&CellResult) -> T,
-    ) -> Vec<(BTreeMap<Vec<usize>, T>, Vec<&'a str>)> {
+    ) -> Vec<(ByPoint<T>, Vec<&'a str>)> {
         let cells = self.results.cells.iter();
         let points = cells.map(|cell| (&*cell.profile, (self.point(cell), value(cell))));
         grouped(

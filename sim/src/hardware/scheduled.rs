@@ -48,8 +48,10 @@ pub(crate) enum Scheduled {
 pub(crate) enum ShareEvent {
     /// The application of this member has worked or slept long enough.
     Member(u16),
-    /// The fetches that wait at a broker for this partition may be complete.
+    /// A partition may have records for the fetches that wait at a broker.
     RetryFetches(BrokerId, PartitionIndex),
+    /// A fetch that waits at a broker may have timed out.
+    ExpireFetches(BrokerId),
     /// The next step in the timer queue of this partition is due.
     Step(PartitionIndex),
 }

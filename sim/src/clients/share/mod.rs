@@ -88,6 +88,7 @@ impl ShareGroup {
         match event {
             ShareEvent::Member(id) => self.member(id).advance(cx),
             ShareEvent::RetryFetches(broker, partition) => self.retry(broker, partition, cx),
+            ShareEvent::ExpireFetches(broker) => self.expire(broker, cx),
             ShareEvent::Step(partition) => {
                 if let Some(broker) = self.partition(partition).on_timer(cx) {
                     self.retry(broker, partition, cx);

@@ -90,10 +90,17 @@ impl ShareGroup {
             done_at,
         };
         if !self.try_complete(broker, &waiting, cx) {
-            let event = ShareEvent::RetryFetches(broker, waiting.partitions[0]);
+            let event = ShareEvent::ExpireFetches(broker);
             cx.schedule(waiting.deadline, Scheduled::Share(self.index, event));
             self.waiting[broker].push(waiting);
         }
+    }
+
+    /// Completes the waiting fetches that have timed out. The others are not retried.
+    pub(super) fn expire(&mut self, broker: BrokerId, cx: &mut ClientContext<'_>) {
+        let mut waiting = std::mem::take(&mut self.waiting[broker]);
+        waiting.retain(|it| !(it.deadline <= cx.now && self.try_complete(broker, it, cx)));
+        self.waiting[broker] = waiting;
     }
 
     /// Completes the waiting fetches of a partition that have records now, or have timed out.

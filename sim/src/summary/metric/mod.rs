@@ -478,12 +478,13 @@ mod tests {
         });
         summary.first_shrink = Some(SimTime::from_millis(20_000));
         summary.last_isr_change = summary.first_shrink;
-        let lag_counts = crate::summary::LagCounts {
+        let mut lag_counts = crate::summary::LagCounts {
             last: Some(1),
             min: Some(-1),
             max: Some(2),
             ..Default::default()
         };
+        lag_counts.rises.compared = 1;
         let own = [std::sync::Arc::new(OwnFormula {
             name: "mine".into(),
             text: "1".into(),
