@@ -87,7 +87,10 @@ impl Scheduled {
             Scheduled::Timer(NodeId::Broker(broker), _)
             | Scheduled::IsrCheck(broker)
             | Scheduled::LateCheck(broker, _)
-            | Scheduled::Share(_, ShareEvent::RetryFetches(broker, _)) => Some(broker),
+            | Scheduled::Share(
+                _,
+                ShareEvent::RetryFetches(broker, _) | ShareEvent::ExpireFetches(broker),
+            ) => Some(broker),
             Scheduled::Deliver(id) => {
                 let envelope = network.peek(id);
                 let link = network.link(envelope.connection);
