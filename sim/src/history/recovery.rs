@@ -68,6 +68,8 @@ struct PartitionHealth {
     writable_since: SimTime,
     /// Since when a failure has made it unhealthy. Kafka cannot recover from wrong settings.
     failing_since: Option<SimTime>,
+    /// Since when the controller has seen it under-replicated or offline. A change of leader is neither.
+    degraded_since: Option<SimTime>,
     reassigning_since: Option<SimTime>,
     /// The latest fetch from outside the ISR that was too far behind to join.
     behind_at: Option<SimTime>,
@@ -106,8 +108,8 @@ pub(super) struct RecoveryCheck {
     last_fault_end: Option<SimTime>,
     /// The periods between two faults.
     between_faults: Vec<Range<SimTime>>,
-    /// The periods that have ended in which a partition was unhealthy.
-    unhealthy: Timeline,
+    /// The periods that have ended in which a partition was under-replicated or offline.
+    degraded: Timeline,
     /// See [`super::Findings::reassignment_max`].
     pub reassignment_max: Option<SimDuration>,
 }
@@ -135,10 +137,14 @@ impl RecoveryCheck {
         {
             return;
         }
-        if status.is_failing() {
-            health.failing_since.get_or_insert(at);
-        } else if let Some(from) = health.failing_since.take() {
-            self.unhealthy.add(Outage {
+        health.failing_since = health
+            .failing_since
+            .or(Some(at))
+            .filter(|_| status.is_failing());
+        if status.missing_replicas > 0 || status.is_offline {
+            health.degraded_since.get_or_insert(at);
+        } else if let Some(from) = health.degraded_since.take() {
+            self.degraded.add(Outage {
                 from,
                 until: at,
                 ..Outage::default()
@@ -248,10 +254,10 @@ impl RecoveryCheck {
         late_after: SimDuration,
     ) -> Option<SimDuration> {
         let last = self.quiet_since()?..SimTime::MAX;
-        if self.partitions.iter().any(|it| it.failing_since.is_some()) {
+        if self.partitions.iter().any(|it| it.degraded_since.is_some()) {
             return None;
         }
-        let mut trouble = self.unhealthy.clone();
+        let mut trouble = self.degraded.clone();
         trouble.add_all(outages);
         let trouble = trouble.listed();
         let (mut longest, mut so_far) = (SimDuration::ZERO, SimDuration::ZERO);
@@ -263,7 +269,11 @@ impl RecoveryCheck {
             }
             // The next fault's outage begins before that fault, with the records that are in flight.
             let latest = quiet.start.max(quiet.end - late_after);
-            let begun = &trouble[..trouble.partition_point(|it| it.from <= latest)];
+            let degraded = self.degraded.listed();
+            let earlier = &degraded[..degraded.partition_point(|it| it.from < quiet.end)];
+            let latest = earlier.last().map_or(latest, |it| latest.max(it.from));
+            let has_begun = |it: &Outage| it.from <= latest || it.until < quiet.end;
+            let begun = &trouble[..trouble.partition_point(has_begun)];
             healed_at = begun.last().map_or(healed_at, |it| it.until);
             so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
             longest = longest.max(so_far);
@@ -365,6 +375,29 @@ mod tests {
     fn a_later_fault_hides_no_recovery() {
         assert_eq!(recovery_ms(&[(10, 20), (45, 46)], &[(10, 50)]), 29);
         assert_eq!(recovery_ms(&[(10, 20), (80, 81)], &[(10, 50)]), 30);
+        assert_eq!(recovery_ms(&[(10, 20), (30, 31)], &[(26, 29)]), 9);
+    }
+
+    #[test]
+    fn a_later_change_of_leader_is_no_part_of_a_recovery() {
+        let mut check = RecoveryCheck::new(1);
+        check.fault_started(SimTime::from_secs(10));
+        check.fault_ended(SimTime::from_secs(20));
+        for (at_s, missing_replicas, is_leaderless) in [
+            (15, 1, false),
+            (22, 0, false),
+            (90, 0, true),
+            (91, 0, false),
+        ] {
+            let status = Status {
+                missing_replicas,
+                is_leaderless,
+                ..Status::default()
+            };
+            check.set_status(SimTime::from_secs(at_s), PartitionIndex(0), status);
+        }
+        let longest = check.longest_recovery(&Timeline::default(), SimDuration::ZERO);
+        assert_eq!(longest, Some(SimDuration::from_secs(2)));
     }
 
     #[test]

@@ -78,7 +78,7 @@ metrics! {
         "Time until all replicas were in sync. It counts from when the first was missing or being added; 0 if none was.";
     RecoveryAfterFaultsMs, "recovery_after_faults_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
         recovery_after_faults,
-        "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage. Time in which another fault is active does not count.";
+        "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage. Time in which a fault is active or a broker starts does not count.";
     OperationMs, "operation_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, RAN,
         longest_operation,
         "Time that the longest rolling restart, broker replacement or reassignment took.";
