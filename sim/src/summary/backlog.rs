@@ -65,6 +65,16 @@ struct Peak {
     earlier_fall: i64,
 }
 
+/// The time after a reader's position moved back, until it keeps up again. Its polls are larger
+/// than usual then, and so are the pauses between them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Reread {
+    /// The lowest backlog, less `Backlog::returned`.
+    lowest: i64,
+    /// The most records that were finished between two samples.
+    largest_step: i64,
+}
+
 /// The true backlog of a mirror or share group, or of one of its partitions, as of the last lag sample.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
@@ -107,6 +117,9 @@ pub struct Backlog {
     /// The records that came back because the reader's position moved back. They did not arrive,
     /// so `trend` omits them.
     returned: i64,
+    /// When records last came back.
+    returned_at: Option<SimTime>,
+    reread: Option<Reread>,
     trend: Trend,
     /// The values of `finished`, in the same buckets as `trend`.
     progress: Trend,
@@ -164,7 +177,13 @@ impl Backlog {
             Outlook::Stuck(_) | Outlook::Down(_) => self.wait > self.in_flight_time(),
             _ => false,
         };
-        is_clear && self.records > self.cleared + self.cleared / 4
+        is_clear && self.records > self.cleared + self.cleared / 4 && !self.is_between_steps()
+    }
+
+    /// Whether the reader rereads records, and one more step like its largest would undo all growth.
+    fn is_between_steps(&self) -> bool {
+        self.reread
+            .is_some_and(|it| self.records - self.returned - it.lowest < it.largest_step)
     }
 
     /// Adds the sum of the latest samples of all partitions. Its records wait as long as theirs.
@@ -175,6 +194,7 @@ impl Backlog {
         self.processed = 0;
         for part in parts {
             self.returned += part.returned;
+            self.returned_at = self.returned_at.max(part.returned_at);
             self.processed += part.processed;
             records += part.records;
             finished += part.finished;
@@ -195,6 +215,7 @@ impl Backlog {
             let arrived = (span.end - self.end).max(0);
             let done = finished.saturating_sub(self.finished) as i64;
             self.returned += (records - (self.records + arrived - done)).max(0);
+            self.returned_at = Some(at);
         }
         self.oldest = span.start;
         self.end = span.end;
@@ -238,11 +259,28 @@ impl Backlog {
             };
         }
         self.peak.fall = self.peak.fall.max(self.peak.records - records);
+        self.follow_reread(records, finished);
         self.at = at;
         self.records = records;
         self.finished = finished;
         self.trend.add(at, records - self.returned);
         self.progress.add(at, finished as i64);
+    }
+
+    fn follow_reread(&mut self, records: i64, finished: u64) {
+        let is_rereading = |since| self.kept_up_at - since <= self.in_flight_time() * 2;
+        if !self.returned_at.is_some_and(is_rereading) {
+            self.reread = None;
+            return;
+        }
+        let lowest = records - self.returned;
+        let largest_step = finished.saturating_sub(self.finished) as i64;
+        let reread = self.reread.get_or_insert(Reread {
+            lowest,
+            largest_step,
+        });
+        reread.lowest = reread.lowest.min(lowest);
+        reread.largest_step = reread.largest_step.max(largest_step);
     }
 
     /// Returns the new `wait`, and starts a new probe if the reader has passed the current one.
@@ -305,6 +343,7 @@ impl Backlog {
     pub fn growth_per_s(&self) -> f64 {
         match self.fall_in_steps().unwrap_or_else(|| self.trend_per_s()) {
             growth if self.records == 0 || growth < 0.0 && self.is_stuck() => 0.0,
+            growth if growth > 0.0 && self.is_between_steps() => 0.0,
             growth => growth,
         }
     }
@@ -471,6 +510,22 @@ mod tests {
                 oldest += capacity - if step % 2 == 0 { 30 } else { 0 };
                 let (at, end) = (SimTime::from_millis(step as u64 * 100), 10_000 + step * 10);
                 backlog.add(at, end - oldest, (step * capacity) as u64, oldest..end);
+            }
+            backlog.is_growing()
+        });
+        assert_eq!(is_growing, [false, true]);
+    }
+
+    #[test]
+    fn after_a_reset_a_rise_counts_once_it_exceeds_one_step() {
+        // A reset puts 1,000 records back. The reader takes one step of 300, and then pauses.
+        let is_growing = [200, 600].map(|steps| {
+            let mut backlog = Backlog::default();
+            for step in 1..=steps {
+                let finished = if step > 50 { 350 } else { step };
+                let oldest = 999 + finished - if step >= 50 { 1_000 } else { 0 };
+                let (at, end) = (SimTime::from_millis(step as u64 * 100), 1_000 + step);
+                backlog.add(at, end - oldest, finished as u64, oldest..end);
             }
             backlog.is_growing()
         });
