@@ -299,6 +299,6 @@ fn is_overloaded(summary: &RunSummary) -> bool {
         && (summary.records_appended as f64) < 0.95 * summary.history.records.offered as f64
         && last_full.is_some_and(|at| at.as_nanos() >= summary.duration_ns / 4 * 3)
         && (summary.bottlenecks().iter()).any(|it| it.kind != LimitKind::Throttle)
-        // A missing leader or a small ISR explains the waiting records better.
+        // A partition that could not commit explains the waiting records better.
         && summary.history.outages.impaired.longest().is_zero()
 }

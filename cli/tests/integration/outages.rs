@@ -225,6 +225,26 @@ fn a_missed_period_counts_for_the_percentiles_that_it_would_reach() {
 }
 
 #[test]
+fn bursts_that_miss_a_silent_follower_or_a_cut_test_only_a_longer_limit() {
+    for fault in [
+        "kind = 'crash', broker = 2, restart.after = '20s'",
+        "kind = 'pause', broker = 2, for = '6s'",
+        "kind = 'partition', from = 1, for = '6s'",
+    ] {
+        for (limit, code) in [("3s", 3), ("15s", 0)] {
+            let scenario = format!(
+                "title = 't'\nduration = '170s'\nbrokers = 3\n\
+                topic = [{{ name = 't', replicas = [1, 2, 3] }}]\n\
+                producer = [{{ name = 'p', arrivals = {{ kind = 'on-off', on = '5s', off = '55s', rate = '20/s' }} }}]\n\
+                fault = [{{ name = 'f', at = '10s', {fault} }}]\n\
+                expect = [{{ that = 'limit', holds = 'unavailable_ms_max <= {limit}' }}]"
+            );
+            replay(&scenario, "").code(code);
+        }
+    }
+}
+
+#[test]
 fn a_small_isr_that_commits_is_not_missed() {
     replay(&text("commits-under-min-isr"), "").code(0);
 }

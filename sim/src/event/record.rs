@@ -342,6 +342,14 @@ pub struct Status {
 }
 
 impl Status {
+    /// Whether it differs from `old` only in `is_at_min_isr`. That alone is no progress.
+    pub(crate) fn only_crosses_min_isr(self, old: Status) -> bool {
+        self == Status {
+            is_at_min_isr: !old.is_at_min_isr,
+            ..old
+        }
+    }
+
     pub(crate) fn is_failing(self) -> bool {
         self.missing_replicas > 0 || self.is_leaderless || self.is_offline
     }

@@ -1,6 +1,7 @@
 //! Handles the events of the cluster: elections, truncations, faults, and the evidence of defects.
 
 use super::HistoryChecker;
+use super::diagnosis::still_stalls;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
 use crate::event::{Change, Evidence, PartitionIndex, Status};
@@ -28,6 +29,10 @@ impl HistoryChecker {
                     replicas, written, ..
                 } = &mut self.partitions[partition];
                 replicas.set_min_insync_replicas(value, written.spans());
+            }
+            Change::Unavailable(period) => {
+                let committed_at = self.partitions[period.partition].commits.last_before(now);
+                self.gauges.on_obstacle(period, committed_at, &self.waits);
             }
             Change::FaultStarted { .. } => self.recovery.fault_started(now),
             Change::FaultEnded { .. } => self.recovery.fault_ended(now),
@@ -84,7 +89,9 @@ impl HistoryChecker {
                 self.replicas(replica.partition)
                     .assume_replicated(replica.broker, span, cause);
             }
-            Evidence::Stalled { partition, cause } => self.recovery.set_stalled(partition, cause),
+            Evidence::Stalled { partition, cause } => {
+                self.partitions[partition].stalled_by = Some(cause)
+            }
             Evidence::Evaluated {
                 partition,
                 property,
@@ -117,6 +124,10 @@ impl HistoryChecker {
         let old = self.recovery.status(partition);
         self.findings.health.update(now, old, status);
         self.recovery.set_status(now, partition, status);
+        if !status.only_crosses_min_isr(old) {
+            let stalled_by = &mut self.partitions[partition].stalled_by;
+            *stalled_by = stalled_by.filter(|&cause| still_stalls(cause, status));
+        }
         self.findings
             .overview
             .add_counts(self.findings.health.counts);

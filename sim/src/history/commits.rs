@@ -21,7 +21,9 @@ pub(super) struct Uncommitted {
 pub(super) struct Commits {
     /// When a high watermark last rose.
     committed_at: SimTime,
-    /// The first append since then.
+    /// The value of `committed_at` before it last changed.
+    committed_earlier: SimTime,
+    /// The first append since the last commit.
     appended_at: Option<SimTime>,
     /// The latest error of a valid batch.
     failed_at: SimTime,
@@ -32,8 +34,19 @@ pub(super) struct Commits {
 impl Commits {
     #[inline(always)]
     pub(super) fn on_commit(&mut self, now: SimTime) {
+        self.committed_earlier = self.last_before(now);
         self.committed_at = now;
         self.appended_at = None;
+    }
+
+    /// Returns when a high watermark last rose before this instant.
+    #[inline(always)]
+    pub(super) fn last_before(&self, now: SimTime) -> SimTime {
+        if self.committed_at < now {
+            self.committed_at
+        } else {
+            self.committed_earlier
+        }
     }
 
     #[inline(always)]

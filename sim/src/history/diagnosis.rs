@@ -1,10 +1,10 @@
-//! Names the likely cause of a loss or a divergence.
+//! Names the likely cause of a loss, a divergence or a partition that does not recover.
 //!
 //! To recognise another bug of Kafka, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
-use crate::event::{Cause, Removal};
+use crate::event::{Cause, Removal, Status};
 use crate::protocol::Acks;
 use crate::protocol::profile::Defect;
 
@@ -199,4 +199,24 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
         && loss.replicas.removals(loss.span).any(|it| {
             it.broker == broker && it.reason == Removal::Reassignment && steps.contains(&it.step)
         })
+}
+
+/// Returns why a partition does not recover. `stalled_by` is the defect that a node has reported.
+pub(super) fn cause_of_stall(status: Status, stalled_by: Option<Cause>) -> Cause {
+    if status.removes_added_replica && status.reassignment_backlog == Some(0) {
+        Cause::Defect(Defect::StuckReassignment)
+    } else {
+        stalled_by.unwrap_or(Cause::Unknown)
+    }
+}
+
+/// Whether a reported defect still explains a partition whose status has changed.
+pub(super) fn still_stalls(cause: Cause, status: Status) -> bool {
+    match cause {
+        // A halted broker stays down, although its partitions look healthy until its session ends.
+        Cause::Defect(Defect::Kafka3410) => true,
+        // These only prevent an election.
+        Cause::Defect(Defect::ClearedElr | Defect::RemovedReplicaElected) => status.is_offline,
+        _ => status.is_failing() || status.reassignment_backlog.is_some(),
+    }
 }

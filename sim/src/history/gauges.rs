@@ -1,10 +1,12 @@
-//! Times the periods in which a partition has no running leader, or too few in-sync replicas.
+//! Times the periods in which a partition could not have committed a record, whether or not one was offered.
+
+use std::ops::Range;
 
 use super::CheckerConfig;
 use super::outage::{Outage, Timelines};
 use super::waits::WaitTracker;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::PartitionIndex;
+use crate::event::{PartitionIndex, Unavailable};
 
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionGauges {
@@ -15,6 +17,8 @@ struct PartitionGauges {
 #[derive(Clone, Debug)]
 pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
+    /// By partition: the latest period with an obstacle to writes.
+    blocked: Vec<Range<SimTime>>,
     /// See [`super::Findings::leaderless_max`].
     pub leaderless_max: SimDuration,
     /// See [`super::Outages::impaired`].
@@ -26,6 +30,7 @@ impl Gauges {
         let partitions = vec![PartitionGauges::default(); config.partitions.len()];
         Gauges {
             impaired: Timelines::new(partitions.len()),
+            blocked: vec![Range::default(); partitions.len()],
             partitions,
             leaderless_max: SimDuration::ZERO,
         }
@@ -73,18 +78,44 @@ impl Gauges {
             .into_iter()
             .flatten()
         {
-            if until - from > waits.outages.threshold
-                && waits.last_done_in(partition).next().is_some()
-            {
-                self.impaired.add(
-                    partition,
-                    Outage {
-                        from,
-                        until,
-                        ..Outage::default()
-                    },
-                );
-            }
+            self.add_impaired(partition, from..until, waits);
+        }
+    }
+
+    /// Counts a period with an obstacle to writes, unless the commit at `committed_at` shows that it was none.
+    pub(super) fn on_obstacle(
+        &mut self,
+        period: Unavailable,
+        committed_at: SimTime,
+        waits: &WaitTracker,
+    ) {
+        if committed_at - period.from > waits.outages.threshold {
+            return;
+        }
+        let previous = &self.blocked[period.partition];
+        let from = if previous.end == period.from {
+            previous.start
+        } else {
+            period.from
+        };
+        self.blocked[period.partition] = from..period.until;
+        self.add_impaired(period.partition, from..period.until, waits);
+    }
+
+    fn add_impaired(
+        &mut self,
+        partition: PartitionIndex,
+        period: Range<SimTime>,
+        waits: &WaitTracker,
+    ) {
+        let outage = Outage {
+            from: period.start,
+            until: period.end,
+            ..Outage::default()
+        };
+        let has_producers = waits.last_done_in(partition).next().is_some();
+        if has_producers && outage.length() > waits.outages.threshold {
+            self.impaired.add(partition, outage);
         }
     }
 

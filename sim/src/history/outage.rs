@@ -137,8 +137,8 @@ pub struct Outages {
     pub threshold: SimDuration,
     /// The outages that records experienced.
     pub observed: Timelines,
-    /// The periods above the threshold in which a partition with producers had no running leader, or was
-    /// under `min.insync.replicas`. The load may have missed them. One that outlasts the run ends at
+    /// The periods above the threshold in which a partition with producers could not have committed a record.
+    /// The load may have missed them. If a missing leader or a small ISR outlasts the run, the period ends at
     /// `SimTime::MAX`, unless the partition has an open outage.
     pub impaired: Timelines,
     /// The number of partitions that can be impaired.
@@ -159,8 +159,7 @@ impl Outages {
         "a period above the limit was too short to count; for outages, lower outage.threshold";
 
     /// The reason why a limit is not tested, if it holds but [`Self::with_missed`] exceeds it.
-    pub const MISSED: &str =
-        "the load missed a longer time without a running leader or under min.insync.replicas";
+    pub const MISSED: &str = "the load missed a longer time in which a partition could not commit";
 
     /// Returns the outages if the load had missed none of [`Self::impaired`].
     pub fn with_missed(&self) -> Timelines {

@@ -34,6 +34,8 @@ fn add_burst(bursts: &mut Bursts, now: SimTime, records: u64) {
 pub(super) struct PartitionHistory {
     pub replicas: Replicas,
     pub commits: Commits,
+    /// The defect that is blamed if the partition does not recover.
+    pub stalled_by: Option<Cause>,
     /// The records that leaders appended for producers, with their `acks` settings.
     pub written: AcksLog,
     /// The records that retention deleted.

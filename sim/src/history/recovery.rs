@@ -11,7 +11,6 @@ use super::commits::Uncommitted;
 use super::outage::{Outage, Timeline};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Cause, Evaluation, PartitionIndex, Status};
-use crate::protocol::profile::Defect;
 
 /// A follower that has caught up counts as refused if it is outside the ISR this much later.
 const JOIN_TIME: SimDuration = SimDuration::from_secs(1);
@@ -64,6 +63,7 @@ impl Recovery {
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionHealth {
     status: Status,
+    changed_at: SimTime,
     /// When it last had too few members or no leader.
     writable_since: SimTime,
     /// Since when a failure has made it unhealthy. Kafka cannot recover from wrong settings.
@@ -79,23 +79,10 @@ struct PartitionHealth {
     refused_at: Option<(SimTime, SimTime)>,
     /// The latest time at which a resource that its replicas need was full.
     at_capacity: Option<SimTime>,
-    /// The defect that keeps the partition from making progress, if one was reported.
-    stalled_by: Option<Cause>,
 }
 
 fn can_commit(status: Status) -> bool {
     !(status.is_offline || status.is_leaderless || status.is_under_min_isr)
-}
-
-impl PartitionHealth {
-    /// Returns why the partition does not recover.
-    fn cause(&self) -> Cause {
-        if self.status.removes_added_replica && self.status.reassignment_backlog == Some(0) {
-            Cause::Defect(Defect::StuckReassignment)
-        } else {
-            self.stalled_by.unwrap_or(Cause::Unknown)
-        }
-    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -128,15 +115,10 @@ impl RecoveryCheck {
         if !can_commit(old) {
             health.writable_since = at;
         }
-        // Reaching or leaving `min.insync.replicas` alone is no progress.
-        if status
-            == (Status {
-                is_at_min_isr: !old.is_at_min_isr,
-                ..old
-            })
-        {
+        if status.only_crosses_min_isr(old) {
             return;
         }
+        health.changed_at = at;
         health.failing_since = health
             .failing_since
             .or(Some(at))
@@ -150,21 +132,13 @@ impl RecoveryCheck {
                 ..Outage::default()
             });
         }
-        let is_reassigning = status.reassignment_backlog.is_some();
-        if is_reassigning {
+        if status.reassignment_backlog.is_some() {
             health.reassigning_since.get_or_insert(at);
         } else if let Some(since) = health.reassigning_since.take() {
             self.reassignment_max = self.reassignment_max.max(Some(at - since));
         }
         health.caught_up_at = None;
         health.refused_at = None;
-        health.stalled_by = health.stalled_by.filter(|cause| match cause {
-            // A halted broker stays down, although its partitions look healthy until its session ends.
-            Cause::Defect(Defect::Kafka3410) => true,
-            // These only prevent an election.
-            Cause::Defect(Defect::ClearedElr | Defect::RemovedReplicaElected) => status.is_offline,
-            _ => status.is_failing() || is_reassigning,
-        });
     }
 
     pub(crate) fn fetched_outside_isr(
@@ -193,11 +167,6 @@ impl RecoveryCheck {
 
     pub(crate) fn set_at_capacity(&mut self, partition: PartitionIndex, at: Option<SimTime>) {
         self.partitions[partition].at_capacity = at;
-    }
-
-    /// Sets the defect that explains why a partition does not recover.
-    pub(crate) fn set_stalled(&mut self, partition: PartitionIndex, cause: Cause) {
-        self.partitions[partition].stalled_by = Some(cause);
     }
 
     pub(crate) fn status(&self, partition: PartitionIndex) -> Status {
@@ -297,11 +266,12 @@ impl RecoveryCheck {
             .map_or(SimTime::MAX, |since| since.max(self.led_since(partition)))
     }
 
-    /// Returns the result, and the partitions that did not recover, each with the cause.
+    /// Returns the result, and the partitions that did not recover.
     ///
     /// A partition did not recover if it was unhealthy, or in a reassignment, for all of the last
     /// `quiet_time`, with no fault in that time. A full resource that its replicas need excuses a
-    /// partition, unless it is offline or a known defect stalls it.
+    /// partition, unless it waits for something other than data: a leader, the admission of a follower
+    /// that has caught up, or the end of a reassignment whose replicas are all in sync.
     ///
     /// `uncommitted` is indexed by partition. A stall of commits counts like being unhealthy.
     pub(crate) fn finish(
@@ -309,7 +279,7 @@ impl RecoveryCheck {
         end: SimTime,
         quiet_time: SimDuration,
         uncommitted: &[Uncommitted],
-    ) -> (Recovery, Vec<(PartitionIndex, Cause)>) {
+    ) -> (Recovery, Vec<PartitionIndex>) {
         let quiet_since = self.quiet_since();
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
         let is_recent = |at: Option<SimTime>| at.is_some() && !is_older(at, quiet_time);
@@ -327,10 +297,13 @@ impl RecoveryCheck {
                     let since = quiet_since.map_or(first, |it| it.max(first));
                     latest >= since + quiet_time / 2 && is_recent(Some(latest))
                 });
+                let needs_no_data = is_older(Some(health.changed_at), quiet_time)
+                    && (health.status.is_leaderless
+                        || health.status.reassignment_backlog == Some(0));
                 if is_recent(health.behind_at) && !is_refused {
                     is_catching_up = true;
-                } else if !is_excused || health.cause() != Cause::Unknown {
-                    unrecovered.push((partition, health.cause()));
+                } else if !is_excused || is_refused || needs_no_data {
+                    unrecovered.push(partition);
                 }
             }
         }

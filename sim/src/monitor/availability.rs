@@ -1,6 +1,7 @@
 //! The status of each partition, and the obstacles to writes that the brokers' state shows.
 //!
-//! An obstacle only labels an outage in reports. The history checker finds outages from the records.
+//! The history checker finds outages from the records. An obstacle labels an outage in reports, or shows
+//! that the load missed one. It never makes a check pass or fail.
 
 use super::{Monitor, Reporter, View};
 use crate::engine::SimTime;

@@ -54,6 +54,7 @@ impl Cluster {
     }
 
     /// Returns for each partition when a bottleneck on or between its brokers was last full.
+    /// It is `None` if one of its replicas has stopped working, which no bottleneck explains.
     pub(crate) fn last_at_capacity(
         &self,
         summary: &RunSummary,
@@ -61,6 +62,16 @@ impl Cluster {
         let full = Vec::from_iter(summary.full_resources());
         view!(self).partitions().map(move |partition| {
             let state = self.controller.state().partition(partition)?;
+            let mut hosts = state
+                .replicas
+                .iter()
+                .filter_map(|&id| self.host_on(id, partition));
+            if hosts.any(|host| {
+                let broker = &self.brokers[host.broker];
+                !broker.is_running() || broker.replica(host.replica).has_failed()
+            }) {
+                return None;
+            }
             let brokers = Vec::from_iter(state.replicas.iter().map(|&id| &self.spec.brokers[id]));
             let needed = full.iter().filter(|it| it.resource.serves(&brokers));
             let machines = state

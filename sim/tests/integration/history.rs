@@ -442,6 +442,39 @@ fn logs_that_differ_below_both_high_watermarks_are_found() {
 }
 
 #[test]
+fn a_divergence_under_a_stale_checkpoint_is_allowed_if_the_earlier_loss_was() {
+    for (is_unclean, defect) in [(true, None), (true, Some(Defect::Kafka1211)), (false, None)] {
+        let (mut script, term) = Script::new();
+        let commit = |broker| RecordEvent::HighWatermark {
+            from: None,
+            replica: replica(broker),
+            offset: 1,
+        };
+        script.write(0, term, 0, &[1]);
+        script.event(commit(1));
+        // Broker 1 replaces the committed record, but its checkpoint still covers that offset.
+        let term = script.elect(2, is_unclean);
+        script.remove(1, Removal::Truncation(None));
+        let unacknowledged = script.send(0);
+        script.append(unacknowledged, term, 0, &[2, 1]);
+        script.event(Evidence::StaleCheckpoint {
+            replica: replica(1),
+            offset: 1,
+        });
+        script.event(commit(1));
+        let term = script.elect_by(3, false, defect);
+        script.write(0, term, 0, &[3]);
+        script.event(commit(3));
+        script.remove(1, Removal::Truncation(None));
+        let found = script.violations();
+        let fails = found
+            .iter()
+            .any(|it| it.0 == Property::LogsAgree && it.2.is_none());
+        assert_eq!(fails, !is_unclean, "{found:?}");
+    }
+}
+
+#[test]
 fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
     let after_fault = |end_ms, at_capacity_ms: Option<u64>, fetches: &[(u64, bool)]| {
         let (mut script, _) = Script::new();
@@ -485,10 +518,11 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
     assert_eq!(recovery(None, &is_joining), Recovery::CatchingUp);
     let is_refused = [(10_000, false), (98_000, false), (99_000, true)];
     assert_eq!(recovery(None, &is_refused), Recovery::Violated);
+    assert_eq!(recovery(Some(99_000), &is_refused), Recovery::Violated);
 }
 
 #[test]
-fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
+fn a_limit_excuses_only_a_partition_that_waits_for_data() {
     let recovery = |status: Status| {
         let (mut script, _) = Script::new();
         script.event(Evidence::DisturbanceBegan);
@@ -508,11 +542,17 @@ fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
             .set_at_capacity(PartitionIndex(0), Some(at_ms(99_000)));
         script.checker.finish(at_ms(100_000)).recovery
     };
-    let moving = Status {
-        reassignment_backlog: Some(0),
+    let moving = |backlog| Status {
+        reassignment_backlog: Some(backlog),
         ..Status::default()
     };
-    assert_eq!(recovery(moving), Recovery::AtCapacity);
+    assert_eq!(recovery(moving(1)), Recovery::AtCapacity);
+    assert_eq!(recovery(moving(0)), Recovery::Violated);
+    let leaderless = Status {
+        is_leaderless: true,
+        ..Status::default()
+    };
+    assert_eq!(recovery(leaderless), Recovery::Violated);
     let offline = Status {
         is_offline: true,
         ..Status::default()
