@@ -44,9 +44,7 @@ impl Describe for Cluster {
         PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
             let premise = (guarantee.premise)(&self.bounds, state);
             let is_violated = match guarantee.violation {
-                Violation::Stuck => {
-                    premise && self.failed_recovery(state, &mut |_, _| ()).is_some()
-                }
+                Violation::Stuck => premise && self.failed_recovery(state, None).is_some(),
                 _ => state.violated >> bit & 1 == 1,
             };
             (premise, is_violated)
@@ -201,13 +199,15 @@ impl Cluster {
     /// Describes what restarts and timers lead to, from a state that violates `recovers`.
     fn recovery_sentences(&self, state: &State) -> Vec<String> {
         let mut sentences = Vec::new();
-        let last = self.failed_recovery(state, &mut |from, action| {
+        let mut trail = Vec::new();
+        let last = self.failed_recovery(state, Some(&mut trail));
+        for (from, action) in &trail {
             if matches!(action.step, Step::Start(_) | Step::Expire(_))
                 || self.variables(from) != self.variables(&action.next)
             {
                 sentences.push(format!("Then {}.", self.action_label(from, action)));
             }
-        });
+        }
         if sentences.len() > RECOVERY_STEPS_MAX {
             let more = sentences.split_off(RECOVERY_STEPS_MAX - 1).len();
             sentences.push(format!("{more} more steps follow."));

@@ -20,7 +20,7 @@ use super::nodes::{Handlers, REPLICA, message};
 use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{Channel, Lane, Step, brokers_of};
-use super::world::{Envelope, Guarantee, Moment, Run, State, Violation};
+use super::world::{Detail, Envelope, Guarantee, Moment, Run, State, Violation};
 use crate::error::CheckError;
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
@@ -49,6 +49,9 @@ impl fmt::Display for Action {
         f.write_str(format!("{}:{}", self.step, self.choices.digits()).trim_end_matches(':'))
     }
 }
+
+/// The actions of a recovery, each with the state before it.
+type Trail = Vec<(State, Action)>;
 
 #[derive(Clone)]
 pub(crate) struct Cluster {
@@ -133,7 +136,7 @@ impl Cluster {
         };
         State {
             budget: self.bounds.budget,
-            ..self.after_timers(state, &mut |_, _| ())
+            ..self.after_timers(state, Some(&mut Trail::new()))
         }
     }
 
@@ -213,7 +216,7 @@ impl Cluster {
         state: &State,
         step: Step,
         choices: &mut Choices,
-        moments: Option<&mut Vec<Moment>>,
+        detail: Detail<'_>,
     ) -> Option<Action> {
         let run = Run {
             handlers: &self.handlers,
@@ -223,7 +226,7 @@ impl Cluster {
             state: state.clone(),
             checked: PropertySet::default(),
             choices,
-            moments,
+            detail,
             urgent: Default::default(),
         };
         let (next, checked) = run.take(step)?;
@@ -239,7 +242,7 @@ impl Cluster {
     pub(crate) fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
         for step in self.steps(state) {
             Choices::for_each(|choices| {
-                if let Some(action) = self.take(state, step, choices, None) {
+                if let Some(action) = self.take(state, step, choices, Detail::Checks) {
                     visit(action);
                 }
             });
@@ -253,19 +256,25 @@ impl Cluster {
             from,
             action.step,
             &mut action.choices.rewound(),
-            Some(&mut moments),
+            Detail::Moments(&mut moments),
         );
         moments
     }
 
     /// Fires each timer once, and delivers each late message. The state must have no budget.
-    fn after_timers(&self, mut state: State, visit: &mut dyn FnMut(&State, &Action)) -> State {
+    fn after_timers(&self, mut state: State, mut trail: Option<&mut Trail>) -> State {
         for step in self.steps(&state) {
+            let detail = match trail {
+                Some(_) => Detail::Checks,
+                None => Detail::Nodes,
+            };
             if !matches!(step, Step::Produce(..))
                 && self.steps(&state).contains(&step)
-                && let Some(action) = self.take(&state, step, &mut Choices::default(), None)
+                && let Some(action) = self.take(&state, step, &mut Choices::default(), detail)
             {
-                visit(&state, &action);
+                if let Some(trail) = &mut trail {
+                    trail.push((state, action.clone()));
+                }
                 state = action.next;
             }
         }
@@ -273,11 +282,11 @@ impl Cluster {
     }
 
     /// Returns the last state if the partition stays unhealthy although no fault, record or delay follows.
-    /// In that case, `visit` gets each action on the way, and the state before it.
+    /// In that case, `trail` gets each action on the way. Without a trail, the result lacks commits and violations.
     pub(crate) fn failed_recovery(
         &self,
         state: &State,
-        visit: &mut dyn FnMut(&State, &Action),
+        mut trail: Option<&mut Trail>,
     ) -> Option<State> {
         if state.is_healthy() {
             return None;
@@ -299,7 +308,7 @@ impl Cluster {
                 return Some(state);
             }
             seen.push(key);
-            state = self.after_timers(state, visit);
+            state = self.after_timers(state, trail.as_deref_mut());
         };
         RECOVERY_ROUNDS.with_borrow_mut(|cache| {
             if cache.len() >= CACHE_ENTRIES_MAX {

@@ -135,6 +135,16 @@ pub(crate) enum Moment {
     Delayed(Envelope),
 }
 
+/// How much a step computes. Each variant includes the earlier ones.
+pub(crate) enum Detail<'a> {
+    /// The nodes and their messages, which alone decide whether a state recovers.
+    Nodes,
+    /// Calls [`State::check`] after each handler.
+    Checks,
+    /// Collects the parts of the step.
+    Moments(&'a mut Vec<Moment>),
+}
+
 /// One step while it is being taken.
 pub(crate) struct Run<'a> {
     pub handlers: &'a Handlers,
@@ -146,7 +156,7 @@ pub(crate) struct Run<'a> {
     /// The properties that the nodes have checked in this step.
     pub checked: PropertySet,
     pub choices: &'a mut Choices,
-    pub moments: Option<&'a mut Vec<Moment>>,
+    pub detail: Detail<'a>,
     /// The inputs that cannot be delayed, oldest first.
     pub urgent: SmallVec<[Input; 4]>,
 }
@@ -204,7 +214,7 @@ impl Run<'_> {
     fn delay(&mut self, index: usize) {
         let envelope = &mut self.state.in_flight[index];
         envelope.is_delayed = true;
-        if let Some(moments) = &mut self.moments {
+        if let Detail::Moments(moments) = &mut self.detail {
             moments.push(Moment::Delayed(envelope.clone()));
         }
     }
@@ -220,8 +230,10 @@ impl Run<'_> {
         let outcome = outcomes.get(race.unwrap_or(0))?;
         self.state.nodes.apply(outcome);
         outcome.effects.iter().for_each(|effect| self.apply(effect));
-        self.state.check(self.guarantees, self.momentary);
-        if let Some(moments) = &mut self.moments {
+        if !matches!(self.detail, Detail::Nodes) {
+            self.state.check(self.guarantees, self.momentary);
+        }
+        if let Detail::Moments(moments) = &mut self.detail {
             moments.push(Moment::Handled {
                 input,
                 race,
