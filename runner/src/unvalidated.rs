@@ -26,14 +26,7 @@ pub(crate) fn not_simulated(summary: &RunSummary) -> BTreeSet<String> {
         record in flight acknowledged within offset.flush.timeout.ms (KAFKA-12226), and that did not \
         happen here. A real mirror can have a higher lag by the formula flushed, and copy more \
         records again after a restart.";
-    let stall = "the stall of a share partition. Members held records when its leader changed, and \
-        these were deleted before the new leader delivered them. Kafka 4.4.0 then keeps fetching the \
-        deleted records, and delivers nothing.";
-    let notes = [
-        summary.lag.has_failed_flush.then_some(flush),
-        summary.lag.groups.stalls_in_kafka.then_some(stall),
-    ];
-    notes.into_iter().flatten().map(String::from).collect()
+    BTreeSet::from_iter(summary.lag.has_failed_flush.then(|| flush.to_owned()))
 }
 
 /// Returns the parts that a run has used, as noun phrases.

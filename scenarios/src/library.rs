@@ -54,6 +54,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "cleared-elr",
             "stuck-reassignment",
             "renumbered-duplicates",
+            "deleted-in-flight",
             "rebootstrap-duplicates",
             "evicted-batches",
             "reassigned-below-min-isr",

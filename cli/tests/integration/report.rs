@@ -206,24 +206,6 @@ fn only_runs_that_use_a_flush_that_would_fail_say_so() {
 }
 
 #[test]
-fn a_run_says_that_a_real_share_partition_would_stall() {
-    let lab = lab();
-    // A member holds record 4 at the failover. The persisted state ends with record 8.
-    for (log_start, stalls) in [(4, false), (5, true), (9, false)] {
-        let scenario = include_str!("../../../scenarios/library/lag/share-lag-loses-acquired.toml");
-        let keys =
-            format!("[[share-group]]\nlog.start.at = ['1.9s']\nlog.start.to = [{log_start}]");
-        lab.write("s.toml", scenario.replace("[[share-group]]", &keys));
-        let line = "isrlab replay s.toml --profile kafka-4.4 --format json --no-files";
-        assert_eq!(
-            lab.run_line(line).json()["not_simulated"].is_array(),
-            stalls,
-            "{log_start}"
-        );
-    }
-}
-
-#[test]
 fn only_runs_that_rest_on_an_unvalidated_part_say_so() {
     let lab = lab();
     lab.write(

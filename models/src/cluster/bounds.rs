@@ -285,7 +285,7 @@ fn missing_feature(defect: Defect) -> Option<&'static str> {
         Kafka12996 | Kafka16452 => "deleted or offloaded records",
         Kafka13173 => "sessions that expire together",
         Kafka14359 | RebootstrapDuplicates | RenumberedDuplicates => "idempotent producers",
-        Kafka19476 => "share groups",
+        Kafka19476 | DeletedInFlight => "share groups",
         Kafka8733 | Kafka13091 | Kafka15021 | Kafka19996 | ProduceStall => "property about time",
         _ => return None,
     })

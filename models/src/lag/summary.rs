@@ -206,7 +206,8 @@ pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
         results.profiles.clone(),
     );
     // The summary and the terms already explain the default formulas.
-    let has_defaults = results.survey && results.profiles.len() == M::DEFAULT_PROFILES.len();
+    let is_default = |name: &str| M::DEFAULT_PROFILES.iter().any(|&it| M::name_of(it) == name);
+    let has_defaults = results.survey && results.profiles.iter().all(|(name, _)| is_default(name));
     if let Some(formulas) = results.glossaries.last_mut() {
         formulas.is_secondary = has_defaults;
     }

@@ -37,10 +37,13 @@ pub enum ShareProfile {
     /// The rules of Kafka 4.2 and 4.3.
     #[strum(serialize = "kafka-4.2")]
     Kafka42,
+    /// Without [`ShareDefects::keeps_deleted_records`].
+    #[strum(serialize = "fixed-deletion")]
+    FixedDeletion,
 }
 
 impl ShareProfile {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::EndMinusStart,
         Self::Kip1226,
         Self::Kafka42,
@@ -49,6 +52,7 @@ impl ShareProfile {
         Self::StartOffsetMovesBack,
         Self::LosesAcquired,
         Self::KeepsExpiredLocks,
+        Self::FixedDeletion,
     ];
 
     /// Returns the name of the one with the lag of a simulator's profile.
@@ -79,6 +83,7 @@ impl ShareProfile {
                 return format!("{}. {}", formula.text(), formula.about());
             }
             Self::Kafka42 => "on Kafka 4.2 and 4.3, where a write can lower the saved progress",
+            Self::FixedDeletion => "with our fix for the bug deleted-in-flight (not released)",
             Self::EndFirst => "the end offset is read first (deliberately wrong)",
             Self::NoFencing => "outdated writes are saved (deliberately wrong)",
             Self::StartOffsetMovesBack => "the start offset can move back (Kafka 4.0, 4.1)",
@@ -101,6 +106,7 @@ impl ShareProfile {
                 start_offset_moves_back: self == Self::StartOffsetMovesBack,
                 loses_acquired_at_failover: self == Self::LosesAcquired,
                 keeps_expired_locks: self == Self::KeepsExpiredLocks,
+                keeps_deleted_records: self != Self::FixedDeletion,
             },
             ..rules.settings()
         }

@@ -68,6 +68,7 @@ pub(crate) static CHECK: Check = Check {
             "start-offset-in-log",
             "no-record-lost",
             "acquired-until-expiry",
+            "skips-deleted",
             "count-never-falls",
         ];
         lag::summarize::<ShareLag>(results);
@@ -108,7 +109,7 @@ impl LagModel for ShareLag {
         Fault {
             name: "deletion",
             when: "after a deletion",
-            about: "The oldest records are deleted. Kafka 4.4.0 has bugs here that the model omits.",
+            about: "The oldest records are deleted. With a second fault, the partition can stall.",
             is_default: true,
             allow: |it| it.log_moves = 1,
         },

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use isrlab_sim::properties::lag::ReaderProgress;
 use isrlab_sim::protocol::Offset;
-use isrlab_sim::protocol::share::{OffsetRange, RecordState, StateBatch};
+use isrlab_sim::protocol::share::{Bookkeeping, OffsetRange, RecordState, StateBatch};
 use smallvec::SmallVec;
 
 use crate::lag::Rises;
@@ -24,6 +24,8 @@ pub(crate) struct RecordSlot {
     pub deliveries: u16,
     /// The write that persists `state` is in flight.
     pub pending: bool,
+    /// A failure of that write no longer rolls `state` back.
+    pub is_final: bool,
     /// Its acquisition lock has not expired.
     pub locked: bool,
 }
@@ -113,8 +115,7 @@ pub struct ShareLagState {
     pub(crate) start_offset: Offset,
     /// The share-partition end offset (SPEO), exclusive.
     pub(crate) end_offset: Offset,
-    /// Where a new leader's search for offsets without a persisted state continues.
-    pub(crate) gap_search: Option<Offset>,
+    pub(crate) books: Bookkeeping,
     pub(crate) records: ByOffset<RecordSlot>,
     /// The writes in flight, oldest first.
     pub(crate) writes: SmallVec<[InFlightWrite; 2]>,

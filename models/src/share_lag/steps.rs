@@ -30,6 +30,7 @@ impl ShareLagState {
     pub(super) fn partition(&self, settings: ShareSettings) -> SharePartition {
         let records = (0..).zip(&self.records).filter_map(|(offset, slot)| {
             let state = slot.state?;
+            let holder = if slot.is_final { NO_MEMBER } else { MEMBER };
             let record = Record {
                 state,
                 delivery_count: slot.deliveries,
@@ -44,7 +45,7 @@ impl ShareLagState {
                 }),
                 pending: slot
                     .pending
-                    .then(|| (write_id(offset, WriteKind::Awaited), MEMBER)),
+                    .then(|| (write_id(offset, WriteKind::Awaited), holder)),
             };
             Some((offset, record))
         });
@@ -55,7 +56,7 @@ impl ShareLagState {
             self.start_offset..self.end_offset,
             records,
         )
-        .with_gap_search(self.gap_search)
+        .with_bookkeeping(self.books)
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.
@@ -63,7 +64,7 @@ impl ShareLagState {
         self.start_offset = partition.start_offset();
         self.end_offset = partition.end_offset();
         self.start_offset_max = self.start_offset_max.max(self.start_offset);
-        self.gap_search = partition.gap_search();
+        self.books = partition.bookkeeping();
         self.records.fill(RecordSlot::default());
         for (range, record) in partition.runs() {
             for at in range.first..=range.last {
@@ -71,6 +72,7 @@ impl ShareLagState {
                     state: Some(record.state),
                     deliveries: record.delivery_count,
                     pending: record.pending.is_some(),
+                    is_final: record.pending.is_some_and(|(_, it)| it == NO_MEMBER),
                     locked: record.lock.is_some(),
                 };
                 self.done[at as usize] |= record.is_settled();

@@ -211,3 +211,20 @@ fn only_kafka_19859_moves_the_start_offset_back_while_a_record_is_in_flight() {
     });
     assert_eq!(is_violated, [true, false]);
 }
+
+#[test]
+fn a_deletion_and_a_second_fault_stall_a_partition_unless_it_has_the_fix() {
+    for fault in ["fail-over", "write-lost"] {
+        let verdicts = ["kafka-4.4", "fixed-deletion"].map(|profile| {
+            let line =
+                format!("share-lag --profile {profile} --condition deletion+{fault} --writes 1");
+            let cells = results(&line).matrix;
+            cells
+                .iter()
+                .find(|it| it.property == "skips-deleted")
+                .unwrap()
+                .verdict
+        });
+        assert_eq!(verdicts, [Verdict::Violated, Verdict::Holds], "{fault}");
+    }
+}

@@ -166,3 +166,16 @@ fn lost_data_is_a_cause_only_if_the_version_cannot_survive_it() {
         .replace("for = ", "\"restart.after\" = ");
     assert_eq!(causes(&no_intact_replica), ["power-loss"]);
 }
+
+#[test]
+fn a_share_partition_that_forgets_deleted_records_does_not_stall() {
+    let text = include_str!("../../library/open-bugs/deleted-in-flight.toml");
+    assert_fixed(text, "deleted-in-flight", "forgotten-proposal");
+    // The held records are 0 to 4, and the persisted state ends with 9.
+    for log_start in ["[0]", "[10]"] {
+        assert!(
+            causes(&text.replace("[5]", log_start)).is_empty(),
+            "{log_start}"
+        );
+    }
+}

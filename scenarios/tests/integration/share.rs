@@ -2,7 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, LagParts, NoObserver, Observer};
+use isrlab_sim::event::{Evaluation, Event, LagParts, NoObserver, Observer};
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
 use isrlab_sim::summary::{LagSummary, METRICS, MetricId, Outlook, ReadAt, RunSummary};
 
@@ -631,5 +632,41 @@ fn the_counts_include_the_records_that_are_finished_while_the_run_settles() {
     assert_eq!(
         [ReadAt::EndOfLoad, ReadAt::Settled].map(acknowledged),
         [0, 10]
+    );
+}
+
+/// The only record is archived when its lock expires. The leader passes it even if that write fails.
+#[test]
+fn a_fail_over_lowers_a_start_offset_that_was_not_persisted() {
+    let group = "forget.every = 1\nshare.delivery.count.limit = 2\n\
+                 group.share.record.lock.duration.ms = '1s'\nfail.overs = ['5s']\n";
+    let fault = "[[fault]]\nname = 'f'\nkind = 'share-write-fails'\nshare-group = 'g'\nat = '1s'\nfor = '3s'";
+    let evaluations = ["", fault].map(|fault| {
+        let scenario = parse("kafka-4.4", &batch(1), &format!("{group}{fault}")).unwrap();
+        let summary = crate::outcome::safe_run(&scenario, &scenario.profiles()[0], 1);
+        summary
+            .history
+            .evaluations
+            .get(Property::StartOffsetNeverBack)
+    });
+    let fell = Evaluation::NotPromised("not promised after a fail-over");
+    assert_eq!(evaluations, [Some(Evaluation::Held), Some(fell)]);
+}
+
+/// No fetch times out during the load, so only a completed write can end its wait.
+#[test]
+fn the_version_decides_which_writes_end_the_wait_of_a_fetch() {
+    let acknowledged = |producer: &str, keys: &str| {
+        let group = format!(
+            "write.latency = '1s'\nfetch.max.wait.ms = '50s'\nrequest.timeout.ms = '60s'\n{keys}"
+        );
+        ["kafka-4.0", "kafka-4.1", "kafka-4.2"]
+            .map(|it| Samples::of(it, producer, &group).acknowledged)
+    };
+    assert_eq!(acknowledged(&batch(1), "release.every = 1"), [1, 1, 0]);
+    let two = batch(1).replace("'100ms'", "'100ms', '200ms'");
+    assert_eq!(
+        acknowledged(&two, "group.share.partition.max.record.locks = 1"),
+        [1, 2, 2]
     );
 }

@@ -300,6 +300,12 @@ properties! {
         premise: "a record is acquired",
         applies: |it| it.has_share_group,
     }
+    Guarantee SkipsDeleted {
+        name: "skips-deleted",
+        sentence: "the leader of a share group never waits for a record that it knows is deleted",
+        premise: "records were deleted",
+        applies: |it| it.has_share_group,
+    }
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
         sentence: "a stored CreateTime was within the limits, or the record has none (from 0.11 on)",

@@ -233,8 +233,6 @@ pub struct ShareCounts {
     pub writes_failed: u64,
     /// Writes that a fault delayed.
     pub writes_late: u64,
-    /// Whether a deletion of records would have stalled a real share-partition leader.
-    pub stalls_in_kafka: bool,
 }
 
 impl ShareCounts {
@@ -244,7 +242,6 @@ impl ShareCounts {
         self.writes += other.writes;
         self.writes_failed += other.writes_failed;
         self.writes_late += other.writes_late;
-        self.stalls_in_kafka |= other.stalls_in_kafka;
     }
 }
 

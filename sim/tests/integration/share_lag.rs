@@ -441,21 +441,15 @@ fn a_member_that_leaves_releases_only_its_records() {
 }
 
 /// A partition with one undelivered record for each state, from offset 0 on.
-fn with_records(
-    start_offset_moves_back: bool,
-    start: i64,
-    states: &[RecordState],
-) -> SharePartition {
-    let defects = ShareDefects {
-        start_offset_moves_back,
-        ..ShareDefects::default()
-    };
-    let settings = ShareSettings {
-        defects,
-        ..ShareSettings::default()
-    };
+fn with_records(states: &[RecordState]) -> SharePartition {
     let records = (0..).zip(states.iter().map(|&state| Record::unowned(state, 0)));
-    SharePartition::restored(settings, 1, 2, start..states.len() as i64, records)
+    SharePartition::restored(
+        ShareSettings::default(),
+        1,
+        2,
+        0..states.len() as i64,
+        records,
+    )
 }
 
 #[test]
@@ -469,7 +463,7 @@ fn an_uninitialized_partition_delivers_nothing() {
 
 #[test]
 fn undelivered_offsets_that_the_log_no_longer_has_are_skipped() {
-    let mut partition = with_records(false, 0, &[RecordState::Available; 4]);
+    let mut partition = with_records(&[RecordState::Available; 4]);
     assert_eq!(
         partition
             .acquire(MEMBER, 500, &[OffsetRange::new(2, 2)], TimeMs(0))
@@ -484,27 +478,6 @@ fn undelivered_offsets_that_the_log_no_longer_has_are_skipped() {
         ),
         (2, 4, (1, 2))
     );
-}
-
-#[test]
-fn only_the_defect_keeps_available_records_below_the_start_offset() {
-    use RecordState::{Archived, Available};
-    for case @ (defect, start, states, kept) in [
-        (false, 2, [Available, Archived, Available], &[2][..]),
-        (true, 2, [Available, Archived, Available], &[0, 2]),
-        (true, 0, [Archived, Archived, Available], &[2]),
-    ] {
-        let mut partition = with_records(defect, start, &states);
-        partition.complete_write(1, true);
-        assert_eq!(
-            partition
-                .runs()
-                .map(|(run, _)| run.first)
-                .collect::<Vec<_>>(),
-            kept,
-            "{case:?}"
-        );
-    }
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Replays sequences recorded from the share partition and share coordinator of Kafka 4.4.0, and
 //! compares the results after each operation. `vectors/share/README.md` describes the format.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use isrlab_sim::protocol::share::{
-    AcknowledgeBatch, AcquireMode, MemberId, OffsetRange, PersisterError, RecordState, ShareError,
-    SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite, UNKNOWN_COUNT,
+    AcknowledgeBatch, AcquireMode, MemberId, OffsetRange, PersisterError, RecordState,
+    ShareDefects, ShareError, SharePartition, ShareRules, ShareSettings, ShareState, StateBatch,
+    StateWrite, UNKNOWN_COUNT,
 };
 use isrlab_sim::protocol::{Offset, TimeMs};
 use serde::Deserialize;
@@ -36,7 +36,8 @@ struct Op {
     error: Option<String>,
     member: MemberId,
     max_records: u32,
-    fetch_offset: Offset,
+    #[serde(rename = "fetch_offset")]
+    _fetch_offset: Offset,
     batches: Vec<RequestBatch>,
     ms: TimeMs,
     log_start_offset: Offset,
@@ -145,6 +146,10 @@ impl Group {
             max_record_locks: sequence.max_in_flight,
             record_lock_duration_ms: sequence.lock_ms,
             acquire_mode: sequence.acquire_mode,
+            defects: ShareDefects {
+                keeps_deleted_records: true,
+                ..ShareDefects::default()
+            },
             ..ShareRules::Kafka44.settings()
         };
         Group {
@@ -212,9 +217,8 @@ impl Group {
         self.leader.initialize(read, 0)
     }
 
-    /// Like a run, it passes only the offsets from the fetch offset on.
     fn acquire(&mut self, op: &Op) {
-        let range = |batch: &RequestBatch| OffsetRange::new(batch.0.max(op.fetch_offset), batch.1);
+        let range = |batch: &RequestBatch| OffsetRange::new(batch.0, batch.1);
         let fetched = Vec::from_iter(op.batches.iter().map(range));
         for got in self
             .leader
@@ -285,37 +289,11 @@ impl Group {
 }
 
 impl Outcome {
-    /// Drops the records that need not be stored: those that wait for their first delivery, and
-    /// terminal ones below the start offset.
+    /// Drops the records that wait for their first delivery, which need not be stored.
     fn normalized(mut self) -> Outcome {
-        self.records.retain(|&(offset, state, deliveries, _)| {
-            if state_of(state).is_terminal() {
-                offset >= self.spso
-            } else {
-                deliveries > 0
-            }
-        });
+        self.records
+            .retain(|&(_, state, deliveries, _)| state_of(state).is_terminal() || deliveries > 0);
         self
-    }
-
-    /// Names the invariant that this state violates, if any.
-    fn violation(&self) -> Option<&'static str> {
-        let mut deleted = self.records.iter().filter(|record| record.0 < self.spso);
-        let in_flight = self.records.iter().filter(|record| record.0 >= self.spso);
-        let complete = in_flight.filter(|record| state_of(record.1).is_terminal());
-        if self.partition_state == "FAILED" {
-            None
-        } else if self.acquired.iter().any(|range| range.0 < self.spso) {
-            Some("a deleted record is acquired")
-        } else if deleted.any(|record| state_of(record.1) == RecordState::Available) {
-            Some("a deleted record is available")
-        } else if self.next_fetch_offset < self.spso {
-            Some("the next fetch offset is deleted")
-        } else if self.delivery_complete_count != complete.count() as Offset {
-            Some("the count differs from the records")
-        } else {
-            None
-        }
     }
 }
 
@@ -332,93 +310,55 @@ fn assert_equal(outcome: Outcome, mut expected: Outcome, context: &str) {
     assert_eq!(outcome.normalized(), expected.normalized(), "{context}");
 }
 
-/// Compares a sequence up to the first invariant that Kafka violates. isrlab must keep the
-/// invariants to the end. Returns the number of equal operations, and Kafka's violation.
-fn compare(sequence: &Sequence) -> (usize, Option<&'static str>) {
-    let mut group = Group::new(sequence);
-    let (mut equal, mut violation) = (0, None);
-    for (index, op) in sequence.ops.iter().enumerate() {
-        if violation.is_some() && op.op.ends_with("_write") && op.index >= group.pending.len() {
-            continue; // Only Kafka has sent this write.
+/// Returns the numbers of files, sequences and operations that it has compared.
+fn run_folder(folder: &Path) -> (usize, usize, usize) {
+    let (mut sequences, mut ops) = (0, 0);
+    let files = vectors::for_each(folder, |_, sequence: Sequence| {
+        let mut group = Group::new(&sequence);
+        for (index, op) in sequence.ops.iter().enumerate() {
+            let context = format!("{}, op {index} ({})", sequence.name, op.op);
+            assert_equal(group.step(op), op.expect.clone(), &context);
         }
-        let context = format!("{}, op {index} ({})", sequence.name, op.op);
-        if violation.is_none() && op.op == "update_cache_and_offsets" {
-            let stalls = op.expect.next_fetch_offset < op.log_start_offset;
-            assert_eq!(
-                group.leader.stalls_in_kafka(op.log_start_offset),
-                stalls,
-                "{context}"
-            );
-        }
-        let outcome = group.step(op);
-        assert_eq!(outcome.violation(), None, "{context}");
-        violation = violation.or(op.expect.violation());
-        if violation.is_none() {
-            assert_equal(outcome, op.expect.clone(), &context);
-            equal += 1;
-        }
-    }
-    (equal, violation)
-}
-
-/// The numbers of files, sequences and equal operations.
-type Counts = (usize, usize, usize);
-
-/// Returns what was compared, and how often Kafka violates each invariant.
-fn run_folder(folder: &Path) -> (Counts, Vec<(&'static str, usize)>) {
-    let (mut sequences, mut ops, mut violations) = (0, 0, BTreeMap::new());
-    let files = vectors::for_each(folder, |_, sequence| {
-        let (equal, violation) = compare(&sequence);
         sequences += 1;
-        ops += equal;
-        if let Some(violation) = violation {
-            *violations.entry(violation).or_default() += 1;
-        }
+        ops += sequence.ops.len();
     });
-    ((files, sequences, ops), Vec::from_iter(violations))
+    (files, sequences, ops)
 }
 
 #[test]
 fn share_vectors_of_the_project() {
-    let (counts, violations) = run_folder(&vectors::project_folder("share"));
-    assert_eq!(counts, (3, 479, 22_094));
     assert_eq!(
-        violations,
-        [
-            ("a deleted record is acquired", 26),
-            ("a deleted record is available", 1),
-            ("the count differs from the records", 1),
-            ("the next fetch offset is deleted", 12)
-        ]
+        run_folder(&vectors::project_folder("share")),
+        (3, 479, 23_119)
     );
 }
 
 #[test]
 #[ignore = "needs a folder of recordings in SHARE_VECTORS; `.ci/full recorder` runs it"]
 fn share_vectors_of_the_folder_named_by_share_vectors() {
-    vectors::run_named_by("SHARE_VECTORS", |folder| {
-        let (counts, violations) = run_folder(folder);
-        eprintln!("in Kafka: {violations:?}");
-        counts
-    });
+    vectors::run_named_by("SHARE_VECTORS", run_folder);
 }
 
-/// Kafka 4.4 still has this part of KAFKA-19859, so its recordings test the switch.
 #[test]
-fn the_defect_moves_the_start_offset_back_as_kafka_does() {
-    let mut sequences = 0;
+fn with_the_fix_no_sequence_uses_a_deleted_record() {
     vectors::for_each(
         &vectors::project_folder("share"),
         |_, sequence: Sequence| {
-            if sequence.name.starts_with("lso-beyond-end-acquired") {
-                let mut group = Group::new(&sequence);
-                group.settings.defects.start_offset_moves_back = true;
-                for op in &sequence.ops {
-                    assert_equal(group.step(op), op.expect.clone(), &sequence.name);
+            let (mut group, name) = (Group::new(&sequence), &sequence.name);
+            group.settings.defects.keeps_deleted_records = false;
+            for op in &sequence.ops {
+                if op.op.ends_with("_write") && op.index >= group.pending.len() {
+                    continue; // Only Kafka has sent this write.
                 }
-                sequences += 1;
+                let (epochs, start) = (group.leader.epochs(), group.leader.start_offset());
+                let outcome = group.step(op);
+                assert!(outcome.acquired.iter().all(|it| it.0 >= start), "{name}");
+                assert!(
+                    outcome.spso >= start || group.leader.epochs() != epochs,
+                    "{name}"
+                );
+                assert!(!group.leader.waits_for_deleted_record(), "{name}");
             }
         },
     );
-    assert_eq!(sequences, 3);
 }

@@ -13,7 +13,7 @@ use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 use crate::text::or_unknown;
 
-const PROPERTIES: [PropertyDef<ShareLag>; 11] = [
+const PROPERTIES: [PropertyDef<ShareLag>; 12] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.rises.last_lag().is_some(),
@@ -112,6 +112,17 @@ const PROPERTIES: [PropertyDef<ShareLag>; 11] = [
             format!("Record {record} is acquired again, but its lock has already expired.")
         },
     },
+    PropertyDef {
+        info: shared(Property::SkipsDeleted),
+        premise: |_, state| state.log_start > 0,
+        holds: |_, state| awaited_deleted_record(state).is_none(),
+        explain: |_, _, state| {
+            let record = awaited_deleted_record(state).unwrap_or(0);
+            format!(
+                "Record {record} is deleted, but the leader waits to deliver it (Kafka's bug deleted-in-flight)."
+            )
+        },
+    },
 ];
 
 pub(crate) fn of(_: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<ShareLag>> {
@@ -137,6 +148,12 @@ fn lost_record(state: &ShareLagState) -> Option<Offset> {
     let passed = (0..state.start_offset).find(|&at| !state.done[at as usize]);
     let mut in_flight = state.start_offset..state.end_offset;
     passed.or_else(|| in_flight.find(|&at| state.records[at as usize].state.is_none()))
+}
+
+/// Returns the first available record below the leader's start offset.
+fn awaited_deleted_record(state: &ShareLagState) -> Option<usize> {
+    let mut deleted = state.records.iter().take(state.start_offset as usize);
+    deleted.position(|it| it.state == Some(RecordState::Available) && !it.pending)
 }
 
 fn is_acquired(record: &RecordSlot) -> bool {

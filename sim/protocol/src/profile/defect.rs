@@ -128,6 +128,9 @@ described_enum! {
     UnassignedIsrMember, "unassigned-isr-member",
         "At the end of a reassignment the leader stops waiting for the old replicas before they leave the ISR. If \
          the controller dies in between, its successor can elect one without the latest records (ZooKeeper).";
+    DeletedInFlight, "deleted-in-flight",
+        "A share partition keeps using the offsets of deleted records. It can deliver them, move its start offset \
+         back to them, or wait for them and deliver nothing more.";
     // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
@@ -158,6 +161,7 @@ impl Defect {
             | Defect::Kafka14359
             | Defect::Kafka16452
             | Defect::Kafka19476
+            | Defect::DeletedInFlight
             | Defect::RebootstrapDuplicates
             | Defect::RenumberedDuplicates => true,
             Defect::StaleFetchOffset => profile.new_leader_reset != NewLeaderReset::FetchTimeNow,

@@ -251,7 +251,7 @@ impl Profile {
                 controller = kraft(4, 0);
                 retries_at_heartbeat_interval = true;
                 share = Some(ShareRules::Kafka40);
-                defects = profile.defects.with(&[Kafka19476, StaleMinIsr, ClearedElr]);
+                defects = profile.defects.with(&[Kafka19476, DeletedInFlight, StaleMinIsr, ClearedElr]);
             }
             "kafka-4.1", "New clusters use eligible leader replicas: a replica that left an ISR below \
                           min.insync.replicas can still be elected without losing data. A share partition has \

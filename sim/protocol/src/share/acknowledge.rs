@@ -230,6 +230,7 @@ impl SharePartition {
             record.lock = None;
             if record.state == RecordState::Acquired {
                 record.leave_acquired(released_to(run, start), limit);
+                self.books.overlooks_available &= !record.is_available();
                 entries.push(entry(run, record));
             }
         }
@@ -258,10 +259,13 @@ impl SharePartition {
                 let is_at_limit = record.delivery_count >= limit;
                 let released = if is_at_limit {
                     RecordState::Archived
+                } else if self.settings.defects.keeps_deleted_records {
+                    RecordState::Available
                 } else {
                     released_to(run, start)
                 };
                 record.end_write(written, releases_expired_locks.then_some(released));
+                self.books.overlooks_available &= !record.is_available();
                 any = true;
             }
         }

@@ -78,7 +78,7 @@ impl SharePartition {
         self.acquire_within(member, max_records, fetched, &batch_last, now)
     }
 
-    /// Acquires records for `member` from the offsets `fetched` (`SharePartition.acquire`).
+    /// Acquires records for `member` from the whole batches `fetched` (`SharePartition.acquire`).
     /// `batch_last` returns the last offset of the log's batch that contains an offset.
     ///
     /// `max_records` is a soft limit unless the mode is [`AcquireMode::RecordLimit`], because a
@@ -96,11 +96,15 @@ impl SharePartition {
         let mut fetch = Fetch {
             member,
             now,
-            span: OffsetRange::new(fetched.first.max(self.start_offset), fetched.last),
+            span: fetched,
             batch_last,
             wanted: max_records.into(),
             acquired: Vec::new(),
         };
+        // Kafka skips the deleted part of a batch only if it stores no earlier record.
+        if !self.settings.defects.keeps_deleted_records || self.batches.is_empty() {
+            fetch.span.first = fetched.first.max(self.start_offset);
+        }
         if self.settings.rules.caps_fetch_by_locks() {
             match self.free_locks() {
                 // Records in flight can still be delivered again.
@@ -114,14 +118,17 @@ impl SharePartition {
         }
         if self.status() == ShareStatus::Active
             && fetch.wanted > 0
-            && fetch.span.first <= fetch.span.last
+            && fetch.span.first.max(self.start_offset) <= fetch.span.last
         {
             let end_offset = self.end_offset;
             self.archive_absent(fetch.span.first);
             self.acquire_again(&mut fetch);
+            if self.start_offset == end_offset {
+                self.books.overlooks_available = self.first_available().is_some();
+            }
             self.acquire_new(&mut fetch);
-            if let (Some(_), Some(last)) = (self.gap_search, fetch.acquired.last()) {
-                self.gap_search = Some(last.range.last + 1).filter(|&next| next < end_offset);
+            if let (Some(_), Some(last)) = (self.books.gap_search, fetch.acquired.last()) {
+                self.books.gap_search = Some(last.range.last + 1).filter(|&next| next < end_offset);
             }
         }
         fetch.acquired
@@ -256,7 +263,7 @@ impl SharePartition {
         let first = fetch
             .span
             .first
-            .max(preceding.map_or(0, |(_, batch)| batch.range.last + 1));
+            .max(preceding.map_or(self.start_offset, |(_, batch)| batch.range.last + 1));
         if fetch.wanted <= 0 || first > fetch.span.last {
             return;
         }
@@ -270,6 +277,7 @@ impl SharePartition {
         );
         self.end_offset = self.end_offset.max(last + 1);
         self.acquire_batch(first, false, fetch);
+        self.books.overlooks_available &= !self.batches[&first].record(last).is_available();
     }
 }
 

@@ -22,7 +22,7 @@ pub mod wire;
 pub use acknowledge::AcknowledgeBatch;
 pub use acquire::AcquiredRange;
 pub use coordinator::{ShareOffset, UNKNOWN_LAG, share_offset};
-pub use partition::{ShareError, SharePartition, ShareStatus};
+pub use partition::{Bookkeeping, ShareError, SharePartition, ShareStatus};
 pub use persister::{
     PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET,
     UNKNOWN_COUNT,

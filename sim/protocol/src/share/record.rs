@@ -77,7 +77,8 @@ pub struct Record {
     /// The lock of its holder. It keeps running while a write is in flight, in case the write fails; `None`
     /// then means that it has expired.
     pub lock: Option<Lock>,
-    /// The number of the pending write, and the member that held the record before it.
+    /// The number of the pending write, and the member that gets the record back if it fails.
+    /// With [`NO_MEMBER`], the state is final.
     pub pending: Option<(u64, MemberId)>,
 }
 
@@ -145,7 +146,7 @@ impl Record {
             return;
         };
         match released {
-            _ if written => self.lock = None,
+            _ if written || member == NO_MEMBER => self.lock = None,
             Some(released) if self.lock.is_none() => self.state = released,
             _ => (self.state, self.member) = (RecordState::Acquired, member),
         }

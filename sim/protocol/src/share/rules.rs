@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::TimeMs;
 use crate::client::ConsumerSettings;
+use crate::profile::Defect;
 use crate::value::{As, Millis};
 
 /// Defects of released Kafka versions; a partition has none unless they are switched on.
@@ -14,7 +15,7 @@ use crate::value::{As, Millis};
 pub struct ShareDefects {
     /// KAFKA-19859, fixed in 4.2: after the log start offset has passed acquired records, their
     /// release moves the start offset back, because the search begins at the oldest in-flight
-    /// record. Later versions move it back only if all records in flight were deleted.
+    /// record.
     pub start_offset_moves_back: bool,
     /// KAFKA-18494, fixed in 4.1: a new leader skips the offsets that were acquired when the old one
     /// failed, because they were not persisted. They are never delivered again.
@@ -22,6 +23,9 @@ pub struct ShareDefects {
     /// KAFKA-19476, fixed in 4.2: if a state write fails after the acquisition lock has expired,
     /// the record returns to Acquired without a lock. No other member ever gets it.
     pub keeps_expired_locks: bool,
+    /// [`Defect::DeletedInFlight`], in every release: a deletion raises the start offset, but fetches,
+    /// rollbacks and the search for gaps still use the offsets below it.
+    pub keeps_deleted_records: bool,
 }
 
 /// The settings of a share partition.
@@ -58,8 +62,8 @@ pub struct ShareSettings {
 impl ShareSettings {
     /// Adds the defects of a Kafka version.
     pub fn with_defects_of(mut self, profile: &crate::Profile) -> Self {
-        self.defects.keeps_expired_locks |=
-            profile.defects.contains(crate::profile::Defect::Kafka19476);
+        self.defects.keeps_expired_locks |= profile.defects.contains(Defect::Kafka19476);
+        self.defects.keeps_deleted_records |= profile.defects.contains(Defect::DeletedInFlight);
         self
     }
 }
@@ -99,7 +103,7 @@ named_enum! {
 
 impl ShareRules {
     /// Returns this version's default settings (`ShareGroupConfig`) and its defects, except those
-    /// that the profile switches on through a [`crate::profile::Defect`].
+    /// that the profile switches on through a [`Defect`].
     pub fn settings(self) -> ShareSettings {
         ShareSettings {
             rules: self,
@@ -110,7 +114,7 @@ impl ShareRules {
             defects: ShareDefects {
                 start_offset_moves_back: matches!(self, Self::Kafka40 | Self::Kafka41),
                 loses_acquired_at_failover: self == Self::Kafka40,
-                keeps_expired_locks: false,
+                ..ShareDefects::default()
             },
         }
     }
@@ -164,6 +168,19 @@ impl ShareRules {
     /// Whether a closed connection releases the member's records (`ShareSessionCache`, 4.1).
     pub fn releases_on_disconnect(self) -> bool {
         self >= Self::Kafka41
+    }
+
+    /// Whether waiting fetches are retried when a write moves the start offset
+    /// (`SharePartition.rollbackOrProcessStateUpdates`, 4.1).
+    pub fn retries_when_start_moves(self) -> bool {
+        self >= Self::Kafka41
+    }
+
+    /// Whether a waiting member gets a released record as soon as the release is written. Before
+    /// 4.2, `SharePartition.nextFetchOffset` returns that record during the write. Fetches then
+    /// return nothing without waiting, and the member repeats them.
+    pub fn redelivers_after_write(self) -> bool {
+        self < Self::Kafka42
     }
 
     /// Whether a fetch acquires only as many records as there are free locks, rounded up to a whole

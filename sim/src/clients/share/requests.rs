@@ -103,7 +103,7 @@ impl ShareGroup {
         self.waiting[broker] = waiting;
     }
 
-    /// Completes the waiting fetches of a partition that have records now, or have timed out.
+    /// Completes the waiting fetches of a partition that have records now.
     pub(super) fn retry(
         &mut self,
         broker: BrokerId,
@@ -113,13 +113,12 @@ impl ShareGroup {
         let mut waiting = std::mem::take(&mut self.waiting[broker]);
         let mut has_records = true;
         waiting.retain(|it| {
-            let mut is_due = it.deadline <= cx.now;
-            if has_records && it.partitions.contains(&partition) {
-                let offsets = self.partition(partition).readable(broker, cx);
-                has_records = offsets.is_some_and(|it| !it.is_empty());
-                is_due |= has_records;
+            if !has_records || !it.partitions.contains(&partition) {
+                return true;
             }
-            !(is_due && self.try_complete(broker, it, cx))
+            let offsets = self.partition(partition).readable(broker, cx);
+            has_records = offsets.is_some_and(|it| !it.is_empty());
+            !(has_records && self.try_complete(broker, it, cx))
         });
         self.waiting[broker] = waiting;
     }

@@ -9,6 +9,8 @@ use crate::summary::FormulaViolation;
 
 /// Judges the lags that the formulas compute from one end offset. Own formulas must come last.
 pub(super) struct Round<'a, 'b> {
+    /// The cause that a violation by a built-in formula gets.
+    pub suspect: Cause,
     judge: &'a mut Judge<'b>,
     /// The backlog below that end offset.
     pub backlog: i64,
@@ -22,6 +24,16 @@ impl<'a, 'b> Round<'a, 'b> {
             judge,
             backlog,
             failed: Vec::new(),
+            suspect: Cause::Unknown,
+        }
+    }
+
+    fn check(&mut self, property: Property, holds: bool, excuse: Option<&'static str>) {
+        if holds || excuse.is_some() {
+            self.judge.check(property, holds, excuse);
+        } else {
+            self.judge
+                .record(property, Evaluation::Violated(self.suspect));
         }
     }
 }
@@ -127,7 +139,7 @@ impl Reports {
         round: &mut Round<'_, '_>,
     ) {
         if self.formula.is_recommended() {
-            round.judge.check(property, holds, excuse);
+            round.check(property, holds, excuse);
             if !holds {
                 round.failed.push((property, size));
             }
@@ -140,7 +152,7 @@ impl Reports {
                 self.add_violation(property, round);
             }
         } else if !holds && excuse.is_none() {
-            round.judge.check(property, holds, None);
+            round.check(property, holds, None);
         }
     }
 

@@ -8,12 +8,13 @@ use super::reports::{Reports, Round};
 use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
 use crate::event::reader::{SharePartitionEvent, ShareView};
-use crate::event::{LagParts, LagSample};
+use crate::event::{Cause, Evaluation, LagParts, LagSample};
 use crate::properties::Property::*;
 use crate::properties::lag::{LagReport, ReaderProgress};
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::formula::{Formula, LagInputs};
+use crate::protocol::profile::Defect;
 use crate::protocol::share::{
     RecordState, ShareOffset, SharePartition, ShareSettings, StateSummary,
 };
@@ -21,6 +22,7 @@ use crate::spec::ShareGroupSpec;
 use crate::view::View;
 
 const BY_VERSION: &str = "not promised for a share group by this version";
+const DELETED_IN_FLIGHT: Cause = Cause::Defect(Defect::DeletedInFlight);
 
 /// The group coordinator's last response, and when it read the inputs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -44,6 +46,8 @@ pub(crate) struct ShareRecord {
     setbacks: u64,
     /// The start offset before the latest write completed, and the end of the finished records after it.
     before_write: (Offset, Offset),
+    /// The suspected cause of a wrong lag. A run with its fix confirms it.
+    suspect: Cause,
     reported: ReportedLag,
     /// One for each formula.
     pub(super) reports: Vec<Reports>,
@@ -99,6 +103,7 @@ impl ShareRecord {
             summary_read: Default::default(),
             setbacks: 0,
             before_write: Default::default(),
+            suspect: Cause::Unknown,
             reported: ReportedLag::default(),
             reports: formulas.iter().cloned().map(Reports::new).collect(),
         }
@@ -154,6 +159,11 @@ impl ShareRecord {
             SharePartitionEvent::WriteCompleted => self.check_advance(leader, judge),
             SharePartitionEvent::SummaryRead => {
                 self.check_records(leader, judge);
+                if leader.waits_for_deleted_record() {
+                    judge.record(SkipsDeleted, Evaluation::Violated(DELETED_IN_FLIGHT));
+                } else if state.log_start > 0 {
+                    judge.record(SkipsDeleted, Evaluation::Held);
+                }
                 let completed = end - backlog_below(state, end);
                 self.setbacks += u64::from(completed < self.summary_read.1);
                 self.summary_read = (judge.now, completed);
@@ -213,15 +223,23 @@ impl ShareRecord {
     }
 
     /// Checks the leader after a write has completed.
-    fn check_advance(&self, leader: &SharePartition, judge: &mut Judge<'_>) {
+    fn check_advance(&mut self, leader: &SharePartition, judge: &mut Judge<'_>) {
         let (start, finished_end) = self.before_write;
         let new_start = leader.start_offset();
         if new_start != start {
-            // Every release moves it back if all records in flight were deleted.
-            let is_all_deleted = leader.end_offset() < start;
-            let has_defect = self.settings.defects.start_offset_moves_back || is_all_deleted;
-            let excuse = has_defect.then_some(BY_VERSION);
-            judge.check(StartOffsetNeverBack, new_start > start, excuse);
+            let defects = self.settings.defects;
+            // If all records in flight were deleted, it moves back only until the next fetch.
+            let is_harmless = defects.keeps_deleted_records && leader.end_offset() < start;
+            let excuse = (defects.start_offset_moves_back || is_harmless).then_some(BY_VERSION);
+            if new_start < start
+                && excuse.is_none()
+                && leader.bookkeeping().gap_search == Some(new_start)
+            {
+                self.suspect = DELETED_IN_FLIGHT;
+                judge.record(StartOffsetNeverBack, Evaluation::Violated(self.suspect));
+            } else {
+                judge.check(StartOffsetNeverBack, new_start > start, excuse);
+            }
             judge.check(
                 NoRecordSkipped,
                 new_start <= finished_end,
@@ -262,6 +280,7 @@ impl ShareRecord {
         let is_current = self.writes_in_flight == 0 && summary == state.persisted;
         let is_drained = is_current && backlog == 0 && end > state.first_offset;
         let mut round = Round::new(judge, backlog);
+        round.suspect = self.suspect;
         for reports in &mut self.reports {
             reports.inputs = inputs;
             reports.lag = match &reports.formula {

@@ -18,7 +18,8 @@ const REJECT: i8 = 3;
 
 impl Partition {
     /// Returns the offsets that a fetch can read at a broker; possibly an empty range.
-    /// `None` at the lock limit, or if the broker is not the newest leader.
+    /// `None` at the lock limit, if the leader waits for a deleted record,
+    /// or if the broker is not the newest leader.
     pub(crate) fn readable(
         &mut self,
         broker: BrokerId,
@@ -31,13 +32,12 @@ impl Partition {
         // The leader notices deleted records only when it tries to read them
         // (`ShareFetchUtils.processFetchResponse`).
         if self.leader.next_fetch_offset() < self.log_start() {
-            self.counts.stalls_in_kafka |= self.leader.stalls_in_kafka(self.log_start());
             self.leader.log_start_moved(self.log_start());
         }
         // After an unclean election this can be above the log's end. The group then waits, and skips
         // the new records below it: `SharePartition.updateCacheAndOffsets` never lowers an offset.
-        let from = self.leader.next_fetch_offset().max(self.log_start());
-        Some(from..self.log.high_watermark)
+        let from = self.leader.next_fetch_offset();
+        (from >= self.log_start()).then_some(from..self.log.high_watermark)
     }
 
     pub(crate) fn bytes(&self, offsets: Range<Offset>, cx: &ClientContext<'_>) -> u64 {
@@ -70,7 +70,7 @@ impl Partition {
         }
         let batch_last = |offset| records.batch(log.term, offset, end).end - 1;
         let last = batch_last(from + count.max(1) - 1);
-        let fetched = OffsetRange::new(from, last);
+        let fetched = OffsetRange::new(records.batch(log.term, from, end).start, last);
         let acquired =
             self.leader
                 .acquire_within(member, max_records, fetched, &batch_last, cx.now.into());
@@ -78,7 +78,7 @@ impl Partition {
             return;
         };
         // The response has whole batches, even if the member gets only a part of one.
-        let sent = records.batch(log.term, from, end).start..batch_last(last) + 1;
+        let sent = fetched.first..batch_last(last) + 1;
         let bytes = self.bytes(sent.clone(), cx);
         response.bytes += bytes;
         let behind = (bytes / (sent.end - sent.start) as u64).saturating_mul((end - from) as u64);

@@ -342,9 +342,6 @@ impl Partition {
 
     /// Takes the next step, or postpones it until the leader responds. Returns the broker that
     /// retries its waiting fetches now.
-    ///
-    /// A completed write causes a retry only if the start offset moves (`SharePartition.rollbackOrProcessStateUpdates`).
-    /// So in an idle partition, a released record is delivered again only after `fetch.max.wait.ms`.
     pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerId> {
         let leader = self
             .find_leader(cx)
@@ -357,11 +354,7 @@ impl Partition {
             }
             _ => true,
         };
-        let before = (
-            self.leader.epochs(),
-            self.leader.start_offset(),
-            self.counts.writes,
-        );
+        let before = self.retry_triggers();
         if is_possible {
             self.trace(step.name(), None, cx);
             self.step(step, cx);
@@ -369,13 +362,26 @@ impl Partition {
             self.timers.add(cx.now + RETRY_BACKOFF, step);
         }
         self.flush(cx);
-        // Only an expired lock sends a write here.
-        let after = (
-            self.leader.epochs(),
-            self.leader.start_offset(),
+        leader.filter(|_| before != self.retry_triggers())
+    }
+
+    /// Returns the values whose change in a step makes the leader retry its waiting fetches.
+    ///
+    /// From 4.2 on, a written release changes none of them. So in an idle partition, the record is
+    /// delivered again only after `fetch.max.wait.ms`.
+    fn retry_triggers(&self) -> impl PartialEq + use<> {
+        let (leader, rules) = (&self.leader, self.spec.settings.rules);
+        (
+            leader.epochs(),
+            // Only an expired lock sends a write in a step.
             self.counts.writes,
-        );
-        leader.filter(|_| before != after)
+            rules
+                .retries_when_start_moves()
+                .then(|| leader.start_offset()),
+            rules
+                .redelivers_after_write()
+                .then(|| leader.next_fetch_offset()),
+        )
     }
 
     fn step(&mut self, step: Step, cx: &mut ClientContext<'_>) {
