@@ -278,3 +278,29 @@ fn a_limit_below_a_wait_that_was_not_late_is_not_tested() {
 fn a_mirror_does_not_test_a_limit_on_the_waits_of_applications() {
     replay(&text("only-a-mirror-writes"), "").code(3);
 }
+
+#[test]
+fn a_share_group_that_rereads_is_cut_short_only_if_it_is_too_slow() {
+    let scenario = |pace: &str| {
+        format!(
+            "title = 't'\nduration = '60s'\nbrokers = 3\nsample.every = '2s'\n\
+            topic = [{{ name = 't', partitions = 2, replication.factor = 3 }}]\n\
+            producer = [{{ name = 'p', partition = 'round-robin', rate = '10/s', records.per.request = 3 }}]\n\
+            [[share-group]]\nname = 's'\nmembers = 2\nrelease.every = 2\nwrite.latency = '300ms'\n\
+            alter.at = ['7.001s', '14.013s', '21.003s']\nalter.to = [30, 3, 0]\n{pace}"
+        )
+    };
+    for seconds in 8..32 {
+        replay(
+            &scenario("process.time = ['700ms']"),
+            &format!("--duration {seconds}s"),
+        )
+        .code(0);
+    }
+    replay(
+        &scenario("process.time = ['700ms']\nmax.poll.records = 5"),
+        "",
+    )
+    .code(3)
+    .out_has("still falling behind");
+}

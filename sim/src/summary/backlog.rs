@@ -120,6 +120,8 @@ pub struct Backlog {
     /// When records last came back.
     returned_at: Option<SimTime>,
     reread: Option<Reread>,
+    /// The state epoch of a share partition. Each offset reset raises it.
+    state_epoch: i32,
     trend: Trend,
     /// The values of `finished`, in the same buckets as `trend`.
     progress: Trend,
@@ -145,7 +147,14 @@ impl Backlog {
                 high_watermark,
                 finished,
                 ..
-            } => (finished, leader.start_offset()..high_watermark),
+            } => {
+                // A reset also puts back the finished records above the start offset.
+                let (_, epoch) = leader.epochs();
+                if std::mem::replace(&mut self.state_epoch, epoch) < epoch && self.finished > 0 {
+                    self.returned_at = Some(at);
+                }
+                (finished, leader.start_offset()..high_watermark)
+            }
         };
         self.cycle = cycle;
         self.processed = sample.processed;
@@ -212,10 +221,12 @@ impl Backlog {
     fn add(&mut self, at: SimTime, records: i64, finished: u64, span: Range<Offset>) {
         let wait = self.follow_probe(at, records, &span);
         if span.start < self.oldest {
+            self.returned_at = Some(at);
+        }
+        if self.returned_at == Some(at) {
             let arrived = (span.end - self.end).max(0);
             let done = finished.saturating_sub(self.finished) as i64;
             self.returned += (records - (self.records + arrived - done)).max(0);
-            self.returned_at = Some(at);
         }
         self.oldest = span.start;
         self.end = span.end;
