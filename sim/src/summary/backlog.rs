@@ -189,10 +189,12 @@ impl Backlog {
         is_clear && self.records > self.cleared + self.cleared / 4 && !self.is_between_steps()
     }
 
-    /// Whether the reader rereads records, and one more step like its largest would undo all growth.
+    /// Whether the reader rereads records, and has handled a rise like the present one before:
+    /// as a whole backlog, or in two of its largest steps.
     fn is_between_steps(&self) -> bool {
-        self.reread
-            .is_some_and(|it| self.records - self.returned - it.lowest < it.largest_step)
+        self.reread.is_some_and(|it| {
+            self.records - self.returned - it.lowest < self.cleared.max(2 * it.largest_step)
+        })
     }
 
     /// Adds the sum of the latest samples of all partitions. Its records wait as long as theirs.
@@ -234,6 +236,7 @@ impl Backlog {
     }
 
     fn update(&mut self, at: SimTime, records: i64, finished: u64, wait: SimDuration) {
+        self.follow_reread(at, records, finished);
         if records > 0 || finished > self.finished {
             self.busy = Some((self.busy.map_or(self.at, |(from, _)| from), at));
         }
@@ -270,7 +273,6 @@ impl Backlog {
             };
         }
         self.peak.fall = self.peak.fall.max(self.peak.records - records);
-        self.follow_reread(records, finished);
         self.at = at;
         self.records = records;
         self.finished = finished;
@@ -278,10 +280,14 @@ impl Backlog {
         self.progress.add(at, finished as i64);
     }
 
-    fn follow_reread(&mut self, records: i64, finished: u64) {
+    fn follow_reread(&mut self, at: SimTime, records: i64, finished: u64) {
         let is_rereading = |since| self.kept_up_at - since <= self.in_flight_time() * 2;
         if !self.returned_at.is_some_and(is_rereading) {
             self.reread = None;
+            return;
+        }
+        // A reset does not excuse a reader that was already falling behind.
+        if self.reread.is_none() && (self.returned_at != Some(at) || self.is_growing()) {
             return;
         }
         let lowest = records - self.returned;
@@ -528,9 +534,9 @@ mod tests {
     }
 
     #[test]
-    fn after_a_reset_a_rise_counts_once_it_exceeds_one_step() {
+    fn after_a_reset_a_rise_counts_once_it_exceeds_two_steps() {
         // A reset puts 1,000 records back. The reader takes one step of 300, and then pauses.
-        let is_growing = [200, 600].map(|steps| {
+        let is_growing = [200, 700].map(|steps| {
             let mut backlog = Backlog::default();
             for step in 1..=steps {
                 let finished = if step > 50 { 350 } else { step };
