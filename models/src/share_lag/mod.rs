@@ -109,7 +109,7 @@ impl LagModel for ShareLag {
         Fault {
             name: "deletion",
             when: "after a deletion",
-            about: "The oldest records are deleted. With a second fault, the partition can stall.",
+            about: "The oldest batches are deleted. With a second fault, the partition can stall.",
             is_default: true,
             allow: |it| it.log_moves = 1,
         },

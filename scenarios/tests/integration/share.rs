@@ -670,3 +670,19 @@ fn the_version_decides_which_writes_end_the_wait_of_a_fetch() {
         [1, 2, 2]
     );
 }
+
+/// A member holds the first batch, 0 to 4. The deletion stops within the second, 5 to 9.
+#[test]
+fn a_partly_deleted_batch_is_delivered_and_can_stall_the_partition() {
+    let producer = batch(5).replace("'100ms'", "'100ms', '3s', '5s'");
+    let group = "process.time = ['20s', '0s']\nlog.start.at = ['2s']\nlog.start.to = [8]\nmax.poll.records = 2";
+    let whole = Samples::of("kafka-4.4", &producer, &group.replace("'0s'", "'1s'"));
+    assert!(whole.acquired.iter().any(|it| it.contains(&(5, 1))));
+    assert_eq!(whole.truth.last(), Some(&0));
+    let limited = Samples::of(
+        "kafka-4.4",
+        &producer,
+        &format!("{group}\nshare.acquire.mode = 'record_limit'"),
+    );
+    assert_eq!(limited.truth.last(), Some(&7));
+}

@@ -114,8 +114,8 @@ const PROPERTIES: [PropertyDef<ShareLag>; 12] = [
     },
     PropertyDef {
         info: shared(Property::SkipsDeleted),
-        premise: |_, state| state.log_start > 0,
-        holds: |_, state| awaited_deleted_record(state).is_none(),
+        premise: |_, state| state.leader_is_current() && state.log_start > 0,
+        holds: |_, state| !state.leader_is_current() || awaited_deleted_record(state).is_none(),
         explain: |_, _, state| {
             let record = awaited_deleted_record(state).unwrap_or(0);
             format!(

@@ -26,6 +26,9 @@ pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section
     let mut blocks = Vec::new();
     for (run, check, violation) in checks {
         let steps = steps_to(run.logged(plan), check, &violation.partition);
+        if steps.is_empty() {
+            continue;
+        }
         let title = format!(
             "How {} violates {} under {}",
             violation.partition,
