@@ -125,8 +125,11 @@ const PROPERTIES: [PropertyDef<ShareLag>; 12] = [
     },
 ];
 
-pub(crate) fn of(_: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<ShareLag>> {
-    PROPERTIES.iter()
+pub(crate) fn of(model: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<ShareLag>> {
+    let has_deletion = model.constants.log_moves > 0;
+    PROPERTIES
+        .iter()
+        .filter(move |it| has_deletion || it.info.name != Property::SkipsDeleted.name())
 }
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
