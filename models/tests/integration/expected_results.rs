@@ -23,7 +23,7 @@ const SMALL: [(&str, usize); 6] = [
 ];
 
 /// Checks with millions of states.
-const LARGE: [(&str, usize); 7] = [
+const LARGE: [(&str, usize); 10] = [
     ("replication", 20),
     ("replication --log-size 2", 20),
     (
