@@ -230,12 +230,15 @@ fn bursts_that_miss_a_silent_follower_or_a_cut_test_only_a_longer_limit() {
         "kind = 'crash', broker = 2, restart.after = '20s'",
         "kind = 'pause', broker = 2, for = '6s'",
         "kind = 'partition', from = 1, for = '6s'",
+        "kind = 'partition', from = 'p', for = '6s'",
+        "kind = 'link-stall', client.producer = 'p', for = '6s'",
     ] {
         for (limit, code) in [("3s", 3), ("15s", 0)] {
             let scenario = format!(
                 "title = 't'\nduration = '170s'\nbrokers = 3\n\
-                topic = [{{ name = 't', replicas = [1, 2, 3] }}]\n\
-                producer = [{{ name = 'p', arrivals = {{ kind = 'on-off', on = '5s', off = '55s', rate = '20/s' }} }}]\n\
+                topic = [{{ name = 't', replicas = [1, 2, 3] }}, {{ name = 'u', replicas = [3] }}]\n\
+                producer = [{{ name = 'other', topic = 'u', rate = '5/s' }},\
+                {{ name = 'p', topic = 't', arrivals = {{ kind = 'on-off', on = '5s', off = '55s', rate = '20/s' }} }}]\n\
                 fault = [{{ name = 'f', at = '10s', {fault} }}]\n\
                 expect = [{{ that = 'limit', holds = 'unavailable_ms_max <= {limit}' }}]"
             );
@@ -303,4 +306,14 @@ fn a_share_group_that_rereads_is_cut_short_only_if_it_is_too_slow() {
     )
     .code(3)
     .out_has("still falling behind");
+}
+
+#[test]
+fn a_steady_load_misses_no_backoff_of_a_rolling_restart() {
+    replay(&text("steady-rolling-restart"), "").code(0);
+}
+
+#[test]
+fn a_reset_hides_no_lasting_growth() {
+    replay(&text("growth-after-reset"), "").code(1);
 }

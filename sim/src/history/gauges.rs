@@ -17,8 +17,8 @@ struct PartitionGauges {
 #[derive(Clone, Debug)]
 pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
-    /// By partition: the latest period with an obstacle to writes.
-    blocked: Vec<Range<SimTime>>,
+    /// The periods with an obstacle to writes.
+    blocked: Timelines,
     /// See [`super::Findings::leaderless_max`].
     pub leaderless_max: SimDuration,
     /// See [`super::Outages::impaired`].
@@ -30,7 +30,7 @@ impl Gauges {
         let partitions = vec![PartitionGauges::default(); config.partitions.len()];
         Gauges {
             impaired: Timelines::new(partitions.len()),
-            blocked: vec![Range::default(); partitions.len()],
+            blocked: Timelines::new(partitions.len()),
             partitions,
             leaderless_max: SimDuration::ZERO,
         }
@@ -89,17 +89,22 @@ impl Gauges {
         committed_at: SimTime,
         waits: &WaitTracker,
     ) {
-        if committed_at - period.from > waits.outages.threshold {
-            return;
+        if committed_at - period.from <= waits.outages.threshold {
+            let Unavailable {
+                partition,
+                from,
+                until,
+                ..
+            } = period;
+            self.blocked.add(
+                partition,
+                Outage {
+                    from,
+                    until,
+                    ..Outage::default()
+                },
+            );
         }
-        let previous = &self.blocked[period.partition];
-        let from = if previous.end == period.from {
-            previous.start
-        } else {
-            period.from
-        };
-        self.blocked[period.partition] = from..period.until;
-        self.add_impaired(period.partition, from..period.until, waits);
     }
 
     fn add_impaired(
@@ -129,6 +134,19 @@ impl Gauges {
         for (partition, &is_reported) in PartitionIndex::enumerate(has_open_outage) {
             let until = if is_reported { end } else { SimTime::MAX };
             self.count(partition, self.partitions[partition], end, until, waits);
+        }
+        // A record that was on time may have waited for the last part of such a period.
+        let missed_min = waits.outages.threshold + waits.outages.on_time_max;
+        for (partition, period) in std::mem::take(&mut self.blocked).iter() {
+            if period.length() > missed_min {
+                let is_endless = period.until == end && !has_open_outage[partition.index()];
+                let until = if is_endless {
+                    SimTime::MAX
+                } else {
+                    period.until
+                };
+                self.add_impaired(partition, period.from..until, waits);
+            }
         }
         self
     }

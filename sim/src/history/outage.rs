@@ -138,7 +138,7 @@ pub struct Outages {
     /// The outages that records experienced.
     pub observed: Timelines,
     /// The periods above the threshold in which a partition with producers could not have committed a record.
-    /// The load may have missed them. If a missing leader or a small ISR outlasts the run, the period ends at
+    /// The load may have missed them. One that outlasts the run ends at
     /// `SimTime::MAX`, unless the partition has an open outage.
     pub impaired: Timelines,
     /// The number of partitions that can be impaired.

@@ -114,6 +114,14 @@ impl Monitor {
         }
     }
 
+    /// Whether a partition has producers, and none of them reaches its leader.
+    fn is_cut_off(&self, view: &View<'_>, partition: PartitionIndex, leader: BrokerId) -> bool {
+        let mut producers = (0..self.producers.len())
+            .filter(|&id| self.producers[id].contains(&partition.0))
+            .peekable();
+        producers.peek().is_some() && producers.all(|id| view.network.is_cut_off(leader, id))
+    }
+
     /// The leader that clients can reach, or the reason why there is none.
     fn reachable_leader(
         &self,
@@ -128,7 +136,7 @@ impl Monitor {
             Err(Unavailability::LeaderPaused)
         } else if !view.brokers[host.broker.index()].is_serving() {
             Err(Unavailability::LeaderStopped)
-        } else if view.network.is_cut_off(host.broker, self.producers) {
+        } else if self.is_cut_off(view, partition, host.broker) {
             Err(Unavailability::LeaderCutOff)
         } else if !view.replica_on(host).state().is_leading() {
             Err(Unavailability::LeaderNotReady)

@@ -135,8 +135,8 @@ pub(crate) struct Monitor {
     pub for_triggers: Vec<Event<'static>>,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
-    /// The number of producers.
-    producers: usize,
+    /// By producer: the partitions that it writes to.
+    producers: Vec<std::ops::Range<u32>>,
     partitions: Vec<PartitionRecord>,
     suspects: Vec<Suspects>,
     retries: Retries,
@@ -185,7 +185,9 @@ impl Monitor {
             invariants: InvariantChecker::new(spec, partitions.len()),
             faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
-            producers: spec.producers.len(),
+            producers: (0..spec.producers.len() as u32)
+                .map(|id| spec.partitions_written_by(id))
+                .collect(),
             suspects: partitions.iter().map(Suspects::new).collect(),
             partitions,
             retries: Retries::new(spec),

@@ -69,6 +69,8 @@ struct Peak {
 /// than usual then, and so are the pauses between them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reread {
+    /// The backlog before it began.
+    before: i64,
     /// The lowest backlog, less `Backlog::returned`.
     lowest: i64,
     /// The most records that were finished between two samples.
@@ -150,7 +152,8 @@ impl Backlog {
             } => {
                 // A reset also puts back the finished records above the start offset.
                 let (_, epoch) = leader.epochs();
-                if std::mem::replace(&mut self.state_epoch, epoch) < epoch && self.finished > 0 {
+                let is_reset = std::mem::replace(&mut self.state_epoch, epoch) < epoch;
+                if is_reset && self.finished > 0 && sample.backlog > self.records {
                     self.returned_at = Some(at);
                 }
                 (finished, leader.start_offset()..high_watermark)
@@ -186,15 +189,21 @@ impl Backlog {
             Outlook::Stuck(_) | Outlook::Down(_) => self.wait > self.in_flight_time(),
             _ => false,
         };
-        is_clear && self.records > self.cleared + self.cleared / 4 && !self.is_between_steps()
+        let arrived = self.reread.map_or(self.records, |it| {
+            self.records.min(it.before + self.growth_in(it))
+        });
+        is_clear && arrived > self.cleared + self.cleared / 4 && !self.is_between_steps()
     }
 
-    /// Whether the reader rereads records, and has handled a rise like the present one before:
-    /// as a whole backlog, or in two of its largest steps.
+    /// Whether the reader rereads records, and two of its largest steps would undo all growth.
     fn is_between_steps(&self) -> bool {
-        self.reread.is_some_and(|it| {
-            self.records - self.returned - it.lowest < self.cleared.max(2 * it.largest_step)
-        })
+        self.reread
+            .is_some_and(|it| self.growth_in(it) < 2 * it.largest_step)
+    }
+
+    /// Returns the records that arrivals have added since the lowest point of a reread.
+    fn growth_in(&self, reread: Reread) -> i64 {
+        self.records - self.returned - reread.lowest
     }
 
     /// Adds the sum of the latest samples of all partitions. Its records wait as long as theirs.
@@ -293,6 +302,7 @@ impl Backlog {
         let lowest = records - self.returned;
         let largest_step = finished.saturating_sub(self.finished) as i64;
         let reread = self.reread.get_or_insert(Reread {
+            before: self.records,
             lowest,
             largest_step,
         });

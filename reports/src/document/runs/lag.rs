@@ -6,7 +6,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, QuietRises, TaskState};
 use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_sim::protocol::formula::{Formula, MirrorFormula, ReaderKind};
-use isrlab_sim::summary::{Backlog, LagCounts, Outlook, PartitionLag, ReaderSummary};
+use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, Outlook, PartitionLag, ReaderSummary};
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Cell};
@@ -143,10 +143,20 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
             )
         }))
     }));
+    blocks.extend(details.notes(|run| {
+        let unprocessed = |lag: &LagSummary| lag.readers.values().map(|it| it.unprocessed()).sum::<i64>();
+        let later = unprocessed(&run.summary.lag) - unprocessed(&run.end_of_load().lag);
+        Vec::from_iter((later > 0).then(|| {
+            format!(
+                "the backlog is that at the end of the load. It includes {} that retention or the delivery limit removed afterwards",
+                human::counted(later, "record")
+            )
+        }))
+    }));
     blocks.extend(details.notes(|run| match run.end_of_load().lag.groups.refused {
         0 => vec![],
         records => vec![format!(
-            "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), or a failover or an offset reset had dropped them",
+            "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), or retention, a failover or an offset reset had dropped them",
             human::counted(records, "record")
         )],
     }));

@@ -588,14 +588,10 @@ impl Network {
         !self.reaches(Node::Broker(self.brokers[follower].id), leader)
     }
 
-    /// Whether network partitions separate a broker from all of the first `producers` clients.
-    pub(crate) fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
-        let is_separated = |producer| {
-            let link = &self.links[self.first_link(producer).index() + broker.index()];
-            self.stalls(&link.ends)
-                .any(|it| matches!(it.links, LinkSet::Between { .. }))
-        };
-        producers > 0 && (0..producers).all(is_separated)
+    /// Whether a fault holds back the messages between a client and a broker.
+    pub(crate) fn is_cut_off(&self, broker: BrokerId, client: usize) -> bool {
+        let link = &self.links[self.first_link(client).index() + broker.index()];
+        self.stalls(&link.ends).next().is_some()
     }
 }
 

@@ -494,7 +494,7 @@ metrics! {
         "Share groups that are behind at the end.";
     ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(ReaderSummary::unprocessed).sum()),
-        "Records that share groups passed although no member ever accepted or rejected them.";
+        "Records that share groups skipped because of retention, a reset or the delivery limit. No member accepted or rejected them in time.";
     LagRecordsUnread, "lag_records_unread", Some("without a mirror"), Count, Mean, EndOfLoad, Readers, Unobserved, LAG,
         |s| signed(s.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`.";
