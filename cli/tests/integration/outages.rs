@@ -301,7 +301,7 @@ fn a_share_group_that_rereads_is_cut_short_only_if_it_is_too_slow() {
         .code(0);
     }
     replay(
-        &scenario("process.time = ['700ms']\nmax.poll.records = 5"),
+        &scenario("process.time = ['700ms']\nmax.poll.records = 15"),
         "",
     )
     .code(3)

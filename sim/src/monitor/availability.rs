@@ -24,6 +24,23 @@ pub(super) struct Obstacle {
     ends: SimTime,
 }
 
+/// Returns the time after which a condition that holds now becomes false; `None` if it holds for days.
+fn time_until_false(holds_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
+    let mut late = (0..30)
+        .map(|bits| 1 << bits)
+        .find(|&ms| !holds_after(TimeMs(ms)))?;
+    let mut early = late / 2;
+    while early + 1 < late {
+        let middle = (early + late) / 2;
+        if holds_after(TimeMs(middle)) {
+            early = middle;
+        } else {
+            late = middle;
+        }
+    }
+    Some(TimeMs(late))
+}
+
 impl Monitor {
     /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
     pub(super) fn on_process(
@@ -213,8 +230,8 @@ impl Monitor {
             } else if !awaited_slots.contains(slot) {
                 return None;
             } else if settings.rules.custom.is_some() {
-                // The next rise of the high watermark ends it.
-                SimTime::MAX
+                time_until_false(|wait| state.awaited(&settings, clock + wait).contains(slot))
+                    .map_or(SimTime::MAX, after)
             } else {
                 after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
             };
