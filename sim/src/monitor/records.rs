@@ -49,8 +49,8 @@ impl Monitor {
         if log.high_watermark < log.log_end_offset {
             record.behind_since[replica.slot()] = out.now;
         }
-        // A custom rule can stop waiting for a follower for other reasons than time.
-        if out.config.profile.custom.is_some() && record.obstacle.is_some() {
+        // An obstacle may have ended without an event. The checker must learn of it before the next commit.
+        if record.obstacle.is_some() {
             self.changed_partitions.push(id.partition);
         }
         out.high_watermark(id, from, log);
