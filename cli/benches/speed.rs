@@ -21,7 +21,7 @@ const COMMANDS: [&str; 8] = [
     "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink",
     "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink --set fuzz.kinds=KINDS",
     "fuzz mine.toml --seeds 128 --no-shrink",
-    "sweep flapping-map",
+    "sweep map.toml",
     "check mirror-lag",
     "check share-lag",
     "check timestamps",
@@ -96,7 +96,7 @@ fn rows(options: &Options) -> Vec<(String, Work)> {
     let command = |line| (format!("`{line}`"), Work::Command(line, 1));
     rows.extend(COMMANDS.map(command));
     for threads in (1..=isrlab_runner::cores().ilog2()).map(|power| 1 << power) {
-        let line = "sweep flapping-map";
+        let line = "sweep map.toml";
         let name = format!("`{line}`, {threads} threads");
         rows.push((name, Work::Command(line, threads)));
     }

@@ -27,7 +27,7 @@ impl Format {
 // A doc comment here would become the description of each command.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct OutputOptions {
-    /// Write a JUnit report with a test case for each check
+    /// Write a JUnit report with a test case for each property
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
     /// Output format
@@ -36,14 +36,19 @@ pub(crate) struct OutputOptions {
     /// Hide progress and print only problems
     #[arg(long, short)]
     pub quiet: bool,
+    /// Print the details too, such as further tables and the properties that were not tested
+    #[arg(long, short, conflicts_with = "quiet")]
+    pub verbose: bool,
 }
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct GateArgs {
-    /// Exit with 1 if this property is violated, whatever is expected or allowed, and with 3 if it was not tested; repeatable
+    /// Demand that this property is tested and holds; repeatable. A violation exits with 1, even if it is
+    /// expected or allowed. An untested property exits with 3
     #[arg(long, value_name = "NAME", help_heading = "Exit code")]
     require: Vec<String>,
-    /// Do not fail on violations of this property, or in runs with this cause or PROPERTY:CAUSE; repeatable.
+    /// Accept violations of this property; repeatable. Simulations also take a cause, such as cleared-elr, or
+    /// PROPERTY:CAUSE.
     /// `--allow all --require NAME` checks one property alone
     #[arg(long, value_name = "NAME", help_heading = "Exit code")]
     allow: Vec<String>,

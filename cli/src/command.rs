@@ -17,11 +17,11 @@ use crate::trace::TraceArgs;
 /// Shown below the help of every command.
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  success: all checks passed
-  1  failure: a guarantee or an expectation was violated; with --strict also any unexpected loss
+  0  success: nothing was violated, except as expected or allowed
+  1  failure: a property was violated
   2  invalid options or input
   3  incomplete: interrupted, a limit was reached, a file could not be read or written, or a
-     required property was not tested; with --strict also an expectation, a fault or a setting
+     required property was not tested
   4  nothing ran
   5  a self-check failed: this is a bug in isrlab";
 
@@ -52,7 +52,7 @@ pub(crate) struct Cli {
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Replay and plot", &["replay", "sweep", "trace", "play"]),
     ("Search for bugs", &["fuzz", "shrink"]),
-    ("Check with stateright", &["check", "explore"]),
+    ("Model checking", &["check", "explore"]),
     (
         "Write scenarios, for example for CI",
         &["init", "list", "show", "validate", "schema"],
@@ -92,7 +92,7 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a scenario under one or more profiles
+    /// Simulate a scenario: a cluster with its load and faults
     #[command(after_help = EXIT_CODES)]
     Replay(ReplayArgs),
     /// Run a scenario with many combinations of settings and seeds
@@ -104,7 +104,7 @@ pub(crate) enum Command {
     /// Show every event in a time window of one run, as text or JSON Lines
     #[command(after_help = crate::trace::EXIT_CODES)]
     Trace(Box<TraceArgs>),
-    /// Make a failing scenario small and plain, and explain how it fails
+    /// Minimise a failing scenario, and explain how it fails
     #[command(after_help = crate::shrink::EXIT_CODES)]
     Shrink(ShrinkArgs),
     /// Run a scenario on real brokers of any build of Kafka

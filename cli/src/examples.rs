@@ -15,7 +15,7 @@ use crate::interrupt;
 /// The end of the name of an example as it was drawn.
 pub(crate) const FOUND: &str = ".found.toml";
 
-/// Writes each example, and adds its files to `results`. An example that cannot be shrunk only gets a `note`.
+/// Writes each example, and adds its files and its story to `results`. An example that cannot be shrunk only gets a `note`.
 ///
 /// Examples with the same scenario share one file. It has the name and the story of the first.
 ///
@@ -36,6 +36,7 @@ pub(crate) fn save(
     let mut stems = Vec::new();
     let mut found_files: BTreeMap<String, String> = BTreeMap::new();
     for example in examples.iter_mut() {
+        let told = add_story(plan, example);
         let Example {
             finding,
             seed,
@@ -60,7 +61,7 @@ pub(crate) fn save(
             continue;
         }
         found_files.insert(text.clone(), name.clone());
-        let text = with_story(plan, example).unwrap_or_else(|_| text.clone());
+        let text = told.unwrap_or_else(|_| text.clone());
         folder.write(
             &name,
             format!("# isrlab fuzz drew this for seed {seed} under {profile}.\n{text}").as_bytes(),
@@ -84,7 +85,7 @@ pub(crate) fn save(
         |index| {
             let example = &examples[index];
             let file = &example.files[0];
-            note(&format!("shrinking {file} for {}", example.finding));
+            note(&format!("minimising {file} for {}", example.finding));
             let shrunk = load(plan, example).and_then(|it| {
                 shrink(
                     &it,
@@ -93,8 +94,8 @@ pub(crate) fn save(
                     interrupt::control(),
                 )
             });
-            let shrunk =
-                shrunk.inspect_err(|error| note(&format!("note: {file} is not shrunk: {error}")));
+            let shrunk = shrunk
+                .inspect_err(|error| note(&format!("note: {file} is not minimised: {error}")));
             Ok((!interrupt::is_caught()).then_some(shrunk.ok()))
         },
     )?;
@@ -109,6 +110,7 @@ pub(crate) fn save(
             write_shrunk(smallest, &folder.add(&name)?, false)?;
         }
         example.files.insert(0, name);
+        example.story = Story::of_shrunk(smallest)?.paragraphs;
         example.other_seeds = smallest.other_seeds;
         example.fails_without_faults = smallest.fails_without_faults;
     }
@@ -136,8 +138,8 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
     .map_err(RunError::refused)
 }
 
-/// Runs an example again, and returns its text with the story as `about`.
-fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
+/// Runs an example again, and sets its story. Returns its text with that story as `about`.
+fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     let scenario = load(plan, example)?;
     let profile = &scenario.profiles()[0];
     let story = Story::of(
@@ -151,5 +153,6 @@ fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
         about: Some(story.text()),
         ..scenario.file().clone()
     };
+    example.story = story.paragraphs;
     file.to_toml().map_err(RunError::refused)
 }

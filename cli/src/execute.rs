@@ -8,7 +8,7 @@ use isrlab_reports::document::Document;
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::human;
 use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{Identity, write_checks};
+use isrlab_reports::table::{Identity, write_checks, write_map};
 use isrlab_runner::folder::{Folder, Manifest, REPORT_FILE};
 use isrlab_runner::{Control, ExitCode, Finished, Parts, Plan, Results, RunError, Seeds, dask};
 use isrlab_scenarios::Scenario;
@@ -24,9 +24,9 @@ use crate::{examples, interrupt, output, paths};
 pub(crate) struct RunOptions {
     #[command(flatten)]
     pub input: ScenarioArgs,
-    /// Exit with 1 on a loss that the settings allow, and with 3 if a fault never happened, an
-    /// expectation was not decided, or a setting was not used. Records that retention deleted or a
-    /// reader skipped are not losses; check them with an expectation
+    /// Fail in more cases, as CI should. Exit with 1 if acknowledged records are lost unexpectedly, even if a
+    /// setting such as acks=1 allows it. Exit with 3 if a run was cut short, a fault never happened, a
+    /// setting was not used, or an expectation or invariant was not tested
     #[arg(long, help_heading = "Exit code")]
     strict: bool,
     #[command(flatten)]
@@ -146,14 +146,16 @@ impl RunOptions {
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
             write_checks(folder, identity, &results)?;
+            write_map(folder, &results)?;
             figures = figure::figures(&results, details);
             for (name, svg) in figures.iter().map(Figure::svg_file) {
                 folder.write(&name, svg.as_bytes())?;
             }
             folder.add(REPORT_FILE)?;
         }
-        let document = document(&results, &figures, folder.as_ref());
+        let mut document = document(&results, &figures, folder.as_ref());
         if let Some(folder) = &mut folder {
+            document.link_files(&folder.manifest.files);
             folder.write(REPORT_FILE, document.page().as_bytes())?;
             folder.write("plan.json", results.plan.to_json().as_bytes())?;
             if results.is_complete() && !interrupt::is_caught() {

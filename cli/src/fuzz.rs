@@ -20,14 +20,14 @@ use crate::{examples, interrupt};
 
 #[derive(Debug, Args)]
 #[command(
-    mut_arg("scenario", |arg| arg.required(false).help("Keep the cluster of this built-in scenario or file, and draw only faults. Most seeds run with a thinner load, unless fuzz.thin is false [default: draw clusters too, under the newest profile]")),
-    mut_arg("duration", |arg| arg.help("Virtual time in which faults are scheduled; those that follow events or repeat can start later [default: the scenario's]")),
+    mut_arg("scenario", |arg| arg.required(false).help("Apply random faults to the cluster of this built-in scenario or file [default: random clusters of the newest Kafka version]")),
+    mut_arg("duration", |arg| arg.help("Virtual time in which faults start. A fault that repeats or waits for an event can start later [default: the scenario's]")),
 )]
 pub(crate) struct FuzzArgs {
     /// Number of runs under each profile; the same number gives the same results
     #[arg(long, value_name = "N", conflicts_with = "budget", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
-    /// Search for this much wall time, such as 30s or 5m. Shrinking comes on top
+    /// Search for this much wall time, such as 30s or 5m. Minimising the examples takes extra time
     #[arg(long, value_name = "DURATION", default_value = "1m")]
     budget: SimDuration,
     #[command(flatten)]
@@ -35,7 +35,7 @@ pub(crate) struct FuzzArgs {
     /// Search under every profile
     #[arg(long, conflicts_with = "profile")]
     all_profiles: bool,
-    /// Save the examples only as they were found
+    /// Do not minimise the examples
     #[arg(long)]
     no_shrink: bool,
     #[command(flatten)]

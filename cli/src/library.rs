@@ -84,19 +84,14 @@ fn with_lines(entries: Vec<Value>) -> (String, Vec<Value>) {
 
 /// Describes the scenarios of the library as text and as JSON.
 fn scenarios() -> Result<(String, Vec<Value>), LoadError> {
-    let width = library().iter().map(|it| it.name.len()).max().unwrap_or(0);
     let (mut groups, mut entries) = (Vec::new(), Vec::new());
     for (heading, group) in library_groups() {
+        let width = group.iter().map(|it| it.name.len()).max().unwrap_or(0);
         let mut text = format!("{heading}:\n");
         for LibraryEntry { name, .. } in *group {
             let scenario = Scenario::from_library(name)?;
             let profiles = Vec::from_iter(scenario.profiles().iter().map(|it| it.name()));
-            text += &format!(
-                "{name:width$}  {}\n{:width$}  {}\n",
-                scenario.title(),
-                "",
-                profiles.join(", ")
-            );
+            text += &format!("{name:width$}  {}\n", scenario.title());
             entries.push(json!({
                 "name": name,
                 "title": scenario.title(),
@@ -107,6 +102,10 @@ fn scenarios() -> Result<(String, Vec<Value>), LoadError> {
         }
         groups.push(text);
     }
+    groups.push(format!(
+        "Next, run one: isrlab replay {}\n",
+        library()[0].name
+    ));
     Ok((groups.join("\n"), entries))
 }
 

@@ -25,7 +25,7 @@ impl OutputOptions {
         folder: Option<&Folder>,
         extra: Value,
     ) -> ExitCode {
-        if self.quiet {
+        if self.quiet && self.format == Format::Text {
             document
                 .sections
                 .retain(|it| ["findings", "checks"].contains(&it.id));
@@ -61,9 +61,13 @@ impl OutputOptions {
         let code = outcome.exit_code();
         let text = match self.format {
             Format::Text if self.quiet && outcome <= Outcome::Tolerated => String::new(),
+            Format::Text if self.verbose => document.verbose_text(),
             Format::Text => document.text(),
             Format::Json => {
                 let mut data = document.json();
+                if self.verbose {
+                    data["text"] = json!(document.verbose_text());
+                }
                 data["outcome"] = json!(outcome);
                 data["exit_code"] = json!(code as u8);
                 data["checks"] = json!(checks);

@@ -23,9 +23,10 @@ use crate::{interrupt, output, paths};
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  the build violated no guarantee that the run tested
-  1  it violated a guarantee, even an expected one, or an expectation that limits harm
+  1  it violated a guarantee, even an expected one, or exceeded the limit of an expectation
   2  invalid options or input, or a scenario that real brokers cannot run
-  3  no verdict: the trigger never occurred, the machine was too slow, a process failed, or Ctrl-C
+  3  no verdict: a step of the scenario never happened, the machine was too slow, a process
+     failed, or the run was interrupted
   5  a self-check failed: this is a bug in isrlab";
 
 #[derive(Debug, clap::Args)]
@@ -147,7 +148,8 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     }
     let figures = Vec::from_iter(worst.and_then(|run| figure::observed(&run.logs)));
     folder.add(REPORT_FILE)?;
-    let document = document::reproduction(&results, &real, &figures, Some(&folder));
+    let mut document = document::reproduction(&results, &real, &figures, Some(&folder));
+    document.link_files(&folder.manifest.files);
     folder.write(REPORT_FILE, document.page().as_bytes())?;
     if results.is_complete() {
         folder.finish(results.outcome().exit_code())?;

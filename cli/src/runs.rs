@@ -24,7 +24,7 @@ use crate::scenario::print_notes;
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
-    /// Number of seeds for each profile and value [default: 1; in a sweep the scenario's, or 20 if
+    /// Repeat each run with this many random seeds [default: 1; in a sweep the scenario's, or 20 if
     /// it has expectations]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,

@@ -15,16 +15,16 @@ pub(crate) struct ScenarioArgs {
     /// Name of a built-in scenario (see `isrlab list`), or a scenario file
     #[arg(required = true, value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
     pub scenario: Option<String>,
-    /// Use this profile instead of the scenario's, such as kafka-3.9, kafka-3.9.1 or pre-4485;
-    /// repeatable. `isrlab list --profiles` shows all
+    /// The Kafka behaviour to simulate: a version such as kafka-3.9 or kafka-3.9.1, or an ISR rule such as
+    /// pre-4485. Repeat it to compare several. `isrlab list --profiles` shows all [default: the scenario's]
     #[arg(long, value_name = "NAME")]
     pub profile: Vec<String>,
     /// Random seed of the first run [default: the scenario's]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub seed: Option<u64>,
-    /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. It runs on
-    /// top of each --profile, unless one of them names a rule, as in kafka-4.4+hybrid. Or add your
-    /// own formula for a lag: a file, or an expression such as 'end_offset - lro - 1'
+    /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. The rule runs on top
+    /// of each --profile. To choose one version for it, write --profile kafka-4.4+NAME. This option also
+    /// takes your own formula for a lag: a file, or an expression such as 'end_offset - lro - 1'
     #[arg(long, value_name = "RULE")]
     pub rule: Vec<String>,
     /// Also check the invariants in this file, which may be a scenario; repeatable

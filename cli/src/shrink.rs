@@ -19,7 +19,7 @@ use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 /// Shown below the help of `shrink`.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
-  0  the shrunk scenario was written
+  0  the minimised scenario was written
   2  invalid options or input, or the scenario does not fail
   3  interrupted (the best scenario so far was written), or a file could not be written
   5  the simulator panicked on the scenario; this is a bug in isrlab";
@@ -34,7 +34,8 @@ pub(crate) struct ShrinkArgs {
     /// A file that ends in .toml, or a folder [default: isrlab-out/SCENARIO-shrunk.toml]
     #[arg(long, value_name = "FILE-or-DIR")]
     out: Option<PathBuf>,
-    /// Make the result expect its violations, so that its replay exits with 0; not for a failed expectation
+    /// Write a regression test: the scenario expects its violations, so its replay exits with 0. This does
+    /// not work for a failed expectation
     #[arg(long)]
     expect: bool,
     /// Output format

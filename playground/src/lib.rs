@@ -81,6 +81,8 @@ struct View {
     range: Option<Span>,
     /// In pixels.
     slider_width: f64,
+    /// The room for the large figures, in pixels.
+    figure_width: f64,
 }
 
 #[derive(Serialize)]
@@ -279,6 +281,8 @@ fn run_scenario(
         );
     }
     let figures = figure::figures(&results, &details).into_iter();
+    // The page draws the current time into each figure, so it needs a time axis.
+    let figures = figures.filter(|figure| figure.name != "latency");
     Ok(RunResponse {
         results_differ: !rules.is_empty() || results_differ(&details),
         rules,
@@ -305,7 +309,10 @@ fn run_scenario(
         playbacks: playbacks.collect(),
         figures: figures
             .map(|it| DrawnFigure {
-                drawing: it.draw(FIGURE_WIDTH, view.range.unwrap_or(it.x_range)),
+                drawing: it.draw(
+                    view.figure_width.min(FIGURE_WIDTH),
+                    view.range.unwrap_or(it.x_range),
+                ),
                 name: it.name,
                 title: it.title,
             })

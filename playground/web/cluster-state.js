@@ -239,12 +239,14 @@ isrlab.ClusterState = (() => {
       };
     }
 
-    /** Returns the longest wait of the records that were sent earlier and still wait. */
-    #pendingWait() {
+    /** Returns the age of the oldest waiting record, from the end of its interval; 0 for none. */
+    #oldestWait() {
       const { traffic, interval } = this.playback;
       const earlier = traffic.slice(0, Math.floor(this.time / interval));
-      const pending = earlier.filter(({ wait_max }, i) => i * interval + wait_max > this.time);
-      return Math.max(0, ...pending.map(({ wait_max }) => wait_max));
+      const oldest = earlier.findIndex(
+        ({ wait_max }, i) => wait_max > WAIT_MAX && i * interval + wait_max > this.time,
+      );
+      return oldest < 0 ? 0 : this.time - (oldest + 1) * interval;
     }
 
     /** Returns whether producers can write: a tone, a headline and the reason. */
@@ -257,17 +259,15 @@ isrlab.ClusterState = (() => {
         const reasons = joinReasons([...outages.map(([, , text]) => text), reason]);
         const blocked = outages.filter(([, , , isPartial]) => !isPartial).length;
         if (blocked === 0) return ["unsure", "acks=all is blocked, acks=1 is not", reasons];
-        const share = `No writes to ${count(blocked)} of ${count(partitions.length)} partitions`;
-        return ["bad", blocked < partitions.length ? share : "Producers cannot write", reasons];
+        const some = `Outage in ${count(blocked)} of ${count(partitions.length)} partitions`;
+        return ["bad", blocked < partitions.length ? some : "Producers cannot write", reasons];
       }
       if (this.playback.producers.length === 0) return ["good", "No producers", ""];
-      const wait = traffic.wait > WAIT_MAX ? traffic.wait : this.#pendingWait();
-      if (wait > WAIT_MAX)
-        return [
-          "unsure",
-          `Some writes wait up to ${duration(Math.round(wait / 100) * 100)}`,
-          reason,
-        ];
+      const rounded = (wait) => duration(Math.round(wait / 100) * 100);
+      const age = this.#oldestWait();
+      if (age > WAIT_MAX) return ["unsure", `Some writes have waited ${rounded(age)}`, reason];
+      if (traffic.wait > WAIT_MAX)
+        return ["unsure", `New writes will wait up to ${rounded(traffic.wait)}`, reason];
       if (traffic.errors > 0) return ["unsure", "Some writes get errors", reason];
       const isAtRisk = stale.some((id) => !this.isCut("clients", id));
       return [isAtRisk ? "unsure" : "good", "Producers can write", reason];

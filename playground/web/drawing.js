@@ -52,6 +52,7 @@ isrlab.drawing = (() => {
       h("i", { style: `--left:${share.toFixed(3)}` }),
       span("name", name),
       span("left", text),
+      elapsed !== null && span("suffix", "left"),
     );
   }
 
@@ -87,8 +88,8 @@ isrlab.drawing = (() => {
     const notes = [
       diverged > 0 && span("diverged", `${compact(diverged)} diverged`),
       lost > 0 && role === "leader" && span("lost", `${compact(lost)} lost`),
-      leader === null && span("out", "offline"),
-      role === "leader" && outage && span("out", outage[3] ? "no acks=all" : "blocked"),
+      leader === null && span("out", "no leader"),
+      role === "leader" && outage && span("out", outage[3] ? "no acks=all" : "outage"),
       role === "stale leader" && span("out", "stale leader"),
       log?.change && span("out", ["", "adding", "removing", "add+remove"][log.change]),
       role === "not in the ISR" && span("out", "not in ISR"),
@@ -137,7 +138,9 @@ isrlab.drawing = (() => {
       h("span", { class: "note" }, ...replicaNotes(role, partition, log, leaderLeo)),
       log ? logBar(log, leaderLeo, logs) : h("div", { class: "log" }),
       span("offsets", offsets),
-      isFollower && limit && log ? timer("lag timer", state.lag(partition, id, log), limit) : null,
+      isFollower && limit && log
+        ? timer("time to catch up", state.lag(partition, id, log), limit)
+        : null,
     );
   }
 

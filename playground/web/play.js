@@ -70,6 +70,8 @@
   let pendingEdits = [];
   let isRunning = false;
   let isRunQueued = false;
+  /** The width of the window for which the latest run drew its charts. */
+  let drawnWidth = innerWidth;
 
   /** Queues an edit (src/edit.rs). A preview is not an undo step, and the next edit replaces it. */
   function edit(change, isPreview = false) {
@@ -167,7 +169,12 @@
       $("progress").value = await backend.progress();
     }, 300);
     const { text, name, profiles } = state;
-    const view = { range: state.range, slider_width: $("track").clientWidth || innerWidth };
+    drawnWidth = innerWidth;
+    const view = {
+      range: state.range,
+      slider_width: $("track").clientWidth || innerWidth,
+      figure_width: $("figures").clientWidth,
+    };
     const startedAt = performance.now();
     const response = await backend.send({
       type: "run",
@@ -431,8 +438,10 @@
     );
     const isTimed = state.run.story.filter(({ at }) => at !== null).length > 1;
     const isComplete = isTimed && state.text === state.originalText;
+    const previous = JSON.stringify(story);
     story = [...state.run.story, ...(isComplete ? [] : events.sort((a, b) => a.at - b.at))];
-    showStoryStep(0);
+    // A run that only redraws the charts keeps the current step.
+    showStoryStep(JSON.stringify(story) === previous ? storyIndex : 0);
   }
 
   function showStoryStep(index) {
@@ -592,6 +601,13 @@
     drawingSize = null;
     showCluster();
   }).observe($("drawings"));
+  // A run draws the charts, so it is repeated only when their text is visibly stretched.
+  let resizeTimer = 0;
+  addEventListener("resize", () => {
+    clearTimeout(resizeTimer);
+    if (state.run && Math.abs(innerWidth / drawnWidth - 1) > 0.05)
+      resizeTimer = setTimeout(run, 300);
+  });
   new IntersectionObserver(([{ isIntersecting }]) => {
     areLargeFiguresVisible = isIntersecting;
     showLargeFigures();

@@ -1,4 +1,4 @@
-// The script of every page: copy buttons and collapsed parts.
+// The script of every page: copy buttons, collapsed parts, and the values of figures.
 "use strict";
 {
   // A button copies the element before it. Some browsers deny the clipboard to files, so it also selects the text.
@@ -17,4 +17,36 @@
   const open = (selector) => document.querySelectorAll(selector).forEach((it) => (it.open = true));
   for (const type of ["load", "hashchange"]) addEventListener(type, () => open("details:target"));
   addEventListener("beforeprint", () => open("details"));
+
+  /** The scale of the positions in src/figure/hover.rs. */
+  const PARTS = 1000;
+
+  /** Returns the text for the position of a pointer on a figure. It is empty outside the plots. */
+  function valuesAt({ target: image, offsetX, offsetY }) {
+    const { narrow, wide, tips } = (image.hover ??= JSON.parse(image.dataset.hover));
+    const plots = matchMedia(image.previousElementSibling.media).matches ? narrow : wide;
+    const scale = image.naturalWidth / image.width;
+    const found = plots.flatMap(([plotX, plotY, width, height], row) => {
+      const x = (PARTS * (offsetX * scale - plotX)) / width;
+      const y = (PARTS * (offsetY * scale - plotY)) / height;
+      return tips[row].filter(
+        ([[left, right, top, bottom]]) => left <= x && x < right && top <= y && y < bottom,
+      );
+    });
+    return found.map(([, text]) => text).join("\n");
+  }
+
+  const tip = Object.assign(document.createElement("div"), { className: "tip", role: "tooltip" });
+
+  function showValues(event) {
+    tip.textContent = event.target.dataset?.hover ? valuesAt(event) : "";
+    if (!tip.textContent) return tip.remove();
+    document.body.append(tip);
+    // It is above the pointer, where a finger does not hide it.
+    const leftMax = document.documentElement.clientWidth - tip.offsetWidth;
+    tip.style.left = `${Math.min(event.clientX + 12, leftMax)}px`;
+    tip.style.top = `${Math.max(0, event.clientY - tip.offsetHeight - 12)}px`;
+  }
+  for (const type of ["pointermove", "pointerdown"]) addEventListener(type, showValues);
+  addEventListener("scroll", () => tip.remove());
 }

@@ -24,7 +24,7 @@ pub(crate) fn unit(of: Statistic) -> &'static str {
 pub(crate) fn doc(of: Statistic) -> String {
     let text = match of {
         Statistic::Metric(id) => id.metric().doc,
-        Statistic::Share(share) => &format!("Share of runs in which {}", share.doc),
+        Statistic::Share(share) => &format!("Fraction of runs in which {}", share.doc),
     };
     text.replace('`', "")
 }
@@ -62,10 +62,30 @@ fn subject(check: &Check) -> String {
 
 /// States the result of a check as a clause.
 pub(crate) fn clause(check: &Check) -> String {
-    let verb = match (check.kind, check.status) {
+    if check.kind == CheckKind::Settling && check.status != Status::Held {
+        return "the run was cut short".to_owned();
+    }
+    subject(check) + verb(check)
+}
+
+/// Like [`clause`], but a guarantee has its statement too.
+pub(crate) fn explained_clause(check: &Check) -> String {
+    if check.kind == CheckKind::Guarantee && !check.sentence().is_empty() {
+        format!("the guarantee {}{}", stated(check), verb(check))
+    } else {
+        clause(check)
+    }
+}
+
+/// Returns the statement of a built-in property, and its name in brackets.
+pub(crate) fn stated(check: &Check) -> String {
+    format!("\"{}\" ({})", check.sentence(), check.name)
+}
+
+fn verb(check: &Check) -> &'static str {
+    match (check.kind, check.status) {
         (CheckKind::Start | CheckKind::Completion | CheckKind::Premise | CheckKind::Harm, _) => "",
-        (CheckKind::Settling, Status::Held) => "",
-        (CheckKind::Settling, _) => return "the run was cut short".to_owned(),
+        (CheckKind::Settling, _) => "",
         (CheckKind::Fault, Status::Held) => " happened",
         (CheckKind::Fault, _) => " never happened",
         (CheckKind::Setting, _) => " is not used",
@@ -75,8 +95,7 @@ pub(crate) fn clause(check: &Check) -> String {
         (_, Status::Allowed) => " is violated as expected",
         (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",
         _ => " is violated",
-    };
-    subject(check) + verb
+    }
 }
 
 /// Returns the words before the time of a violation. Two properties are checked later than they fail.

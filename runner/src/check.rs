@@ -129,7 +129,7 @@ pub struct Check {
     pub cause: String,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
     pub evidence: String,
-    /// For an expectation that held: the distances from its limits, the smallest first.
+    /// For a tested expectation: the distances from its limits, the smallest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub margins: Vec<Margin>,
     /// Where the user wrote it, as `file:line`; may be empty.
@@ -259,7 +259,7 @@ impl Check {
     /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
     pub fn explanation(&self) -> &'static str {
         if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
-            return "Gauges and ISR counts stop at the duration, but waits and errors include the time of settling. \
+            return "The cluster had not come to rest when the load ended, so the results may be incomplete. \
                     Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.";
         }
         let cause = Cause::all().find(|cause| cause.name() == self.cause);
@@ -278,7 +278,7 @@ pub struct CheckTotal {
     pub settings: String,
     /// The effect of `check` on the command, after `--strict` is applied.
     pub outcome: Outcome,
-    /// The check in the first run with the worst result, or in the run closest to a limit that held.
+    /// The check in the first run with the worst result, or in the run that came closest to a limit or exceeded it most.
     pub check: Check,
     /// The seed of that run.
     pub seed: Option<u64>,
@@ -313,15 +313,21 @@ impl CheckTotal {
 
     /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
     pub(crate) fn add_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| total.check.rank());
+        self.add_ranked(totals, |total| total.check.rank(), false);
     }
 
     /// Adds a later seed to the totals of its cell. More seeds never give a better outcome.
     pub(crate) fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| (total.outcome, total.check.rank()));
+        self.add_ranked(totals, |total| (total.outcome, total.check.rank()), true);
     }
 
-    fn add_ranked<R: Ord>(self, totals: &mut Vec<CheckTotal>, rank: fn(&CheckTotal) -> R) {
+    /// Of several failures it keeps the first, or with `keeps_largest` the one furthest beyond its limit.
+    fn add_ranked<R: Ord>(
+        self,
+        totals: &mut Vec<CheckTotal>,
+        rank: fn(&CheckTotal) -> R,
+        keeps_largest: bool,
+    ) {
         match totals
             .iter_mut()
             .find(|total| total.check.key() == self.check.key())
@@ -330,7 +336,12 @@ impl CheckTotal {
             Some(total) if total.check.rank() == self.check.rank() => {
                 total.runs += self.runs;
                 let (new, old) = (&self.check.margins, &total.check.margins);
-                if !new.is_empty() && (old.is_empty() || new < old) {
+                let is_worse = match self.check.status {
+                    Status::Held => !new.is_empty() && (old.is_empty() || new < old),
+                    // An infinite value has no margin.
+                    _ => keeps_largest && !old.is_empty() && (new.is_empty() || new > old),
+                };
+                if is_worse {
                     total.check = self.check;
                     total.seed = self.seed;
                 }

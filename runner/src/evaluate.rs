@@ -15,9 +15,6 @@ use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation
 /// The name of the harm of a load that the cluster cannot carry.
 pub const OVERLOAD: &str = "the cluster cannot keep up";
 
-/// The words before the premise, in the evidence of a property that was never evaluated.
-pub const ONLY_IF: &str = "tested only if";
-
 /// Returns the checks of a run that reached its end.
 pub(crate) fn checks(
     cell: &Cell,
@@ -167,7 +164,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             }
             None if property.applies(&subject) => (
                 Status::NotTested,
-                format!("{ONLY_IF} {}", property.premise()),
+                format!("tested only if {}", property.premise()),
             ),
             Some(Evaluation::Violated(_)) | None => return None,
         };
@@ -216,7 +213,10 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
         _ => match result.untestable {
             Some(reason) => (Status::NotTested, reason.to_owned()),
             None if result.is_tested => (Status::Held, format!("{} held{known}", result.text)),
-            None => (Status::NotTested, format!("its premise never held{known}")),
+            None => (
+                Status::NotTested,
+                format!("the situation that it describes never occurred{known}"),
+            ),
         },
     };
     let violation = result.violation.clone().map(|first| Violation {
@@ -263,7 +263,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
             summary.shutdown_max_ns > 60 * SECOND_NS,
         ),
         (
-            "an operation did not finish",
+            "a fault with several steps, such as a rolling restart, did not finish",
             summary.operations.iter().any(|it| it.finished.is_none()),
         ),
         (

@@ -1,5 +1,6 @@
 //! The metrics that summaries show, and the values at which they are harm.
 
+use isrlab_sim::summary::ConsumerStats;
 use isrlab_sim::summary::MetricId::{self, *};
 
 /// A metric that summaries show.
@@ -71,7 +72,7 @@ pub static HEADLINES: &[Headline] = &[
     metric(MirrorRecordsSkipped).above(0.0, "mirroring skipped records: {}"),
     metric(ShareRecordsUnprocessed).above(0.0, "share groups never processed some records: {}"),
     metric(LagRecordsUnread).above(0.0, "some partitions have no mirror"),
-    metric(MirrorRecordsDuplicated).above(0.0, "mirroring duplicated records: {}"),
+    metric(MirrorRecordsDuplicated).above(0.0, "the mirror copied some records twice: {}"),
     metric(TimestampRecordsRejected).above(0.0, "records were rejected for their timestamps: {}"),
     metric(RecordsMissed).above(0.0, "consumers skipped records: {}"),
     metric(TimestampRecordsKeptLate).above(0.0, "records were kept late because of their timestamps: {}"),
@@ -86,9 +87,9 @@ pub static HEADLINES: &[Headline] = &[
     metric(DiskFullMsMax).above(0.0, "a disk was saturated for {}"),
     metric(SocketBufferFullMsMax).above(0.0, "a socket buffer was full for {}"),
     metric(RecordsDuplicated).above(0.0, "records were written twice: {}"),
-    metric(UnavailableMsMax).above(0.0, "a partition was not writable for up to {}"),
+    metric(UnavailableMsMax).above(0.0, "a partition had an outage of up to {}"),
     metric(LeaderlessMsMax).above(1_000.0, "a partition had no running leader for up to {}"),
-    metric(ConsumerGapMsMax).above(2_000.0, "consumers got no records for up to {}"),
+    metric(ConsumerGapMsMax).above(ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6, "consumers got no records for up to {}"),
     metric(UnderMinIsrClockMs).above(0.0, "an ISR was below min.insync.replicas for {}"),
     metric(IsrFlaps).above(0.0, "replicas left the ISR and came back"),
     metric(IsrStayedOut).above(0.0, "replicas left the ISR and stayed out"),

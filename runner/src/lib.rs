@@ -36,7 +36,7 @@ pub use check::{
 };
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;
-pub use evaluate::{ONLY_IF, OVERLOAD};
+pub use evaluate::OVERLOAD;
 pub use exit::ExitCode;
 pub use finding::Finding;
 pub use gate::Gate;
@@ -44,7 +44,7 @@ pub use headline::{HEADLINES, Harm, Headline};
 pub use isrlab_scenarios::EXPECTATION;
 pub use parts::{Finished, Parts};
 pub use plan::{Cell, Plan, Seeds, options, quoted};
-pub use real::{NOT_OBSERVED, Reproduction, Row};
+pub use real::{Reproduction, Row};
 pub use results::{CellResult, DROPPED_EXPECTATIONS, Results};
 pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};
 pub use statistic::{PROPORTIONS, Proportion, Statistic};

@@ -180,7 +180,7 @@ impl Plan {
     }
 
     /// The command that repeats one run.
-    fn repeat_command(&self, cell: usize, seed: u64) -> String {
+    pub fn repeat_command(&self, cell: usize, seed: u64) -> String {
         self.run_command("replay", cell, seed) + &self.gate_options() + self.strict_option()
     }
 
@@ -210,6 +210,20 @@ impl Plan {
             options("--seeds", (count > 1).then_some(count)),
             self.gate_options(),
         ])
+    }
+
+    /// Like [`replay_command`](Self::replay_command), without the profiles and the seed if the scenario names them.
+    pub fn short_replay_command(&self) -> String {
+        let Seeds { first, count } = self.seeds;
+        let compared = self.scenario.file().compare.iter().map(|it| it.0.as_str());
+        let is_default = self.scenario.rules().is_empty()
+            && compared.eq(self.profiles.iter().map(Profile::name));
+        let profiles = if is_default { &[][..] } else { &self.profiles };
+        self.input_command("replay", profiles, Vec::new())
+            + &options("--seed", (first != self.scenario.seed()).then_some(first))
+            + &options("--seeds", (count > 1).then_some(count))
+            + &self.gate_options()
+            + self.strict_option()
     }
 
     /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`], and `--strict`.

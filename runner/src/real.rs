@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// The reason why a real run has not tested a check.
-pub const NOT_OBSERVED: &str = "not observed on real brokers";
+const NOT_OBSERVED: &str = "not observed on real brokers";
 
 /// The properties that clients, the controller's log and the final logs decide.
 const PROPERTIES: [Property; 6] = [
@@ -126,7 +126,7 @@ impl RunRecord {
             } else if [check.status, ideal.status] == [Status::Violated; 2]
                 && !record.breaks_limit(expectation)
             {
-                let reason = "it requires harm or an exact count, which no build has to show";
+                let reason = "it requires a problem or an exact count, which no build has to show";
                 skip(check, &format!("{reason}; {}", check.evidence));
             }
         }

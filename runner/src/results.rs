@@ -58,7 +58,7 @@ pub struct CellResult {
     pub runs: u64,
     /// The number of these whose outcome is `Failed` or `Bug`.
     pub runs_failed: u64,
-    /// The seed with the worst outcome, then the most failed checks, and then the most serious harm.
+    /// The seed that its most serious failure quotes. Without a failure, the seed with the most serious harm.
     pub worst_seed: u64,
     /// Each metric that has a value in some run, and each share of runs. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
@@ -169,6 +169,19 @@ impl Results {
                 total.command = plan.violation_command(cell, seed, &total.check);
             }
         }
+        // The checks of a cell begin with the most serious kind.
+        for total in results
+            .checks
+            .iter()
+            .rev()
+            .filter(|it| it.outcome >= Outcome::Failed)
+        {
+            if let Some((cell, seed)) = total.cell.zip(total.seed)
+                && let Ok(index) = results.cells.binary_search_by_key(&cell, |it| it.cell)
+            {
+                results.cells[index].worst_seed = seed;
+            }
+        }
         let untested = results.untested(results.unchecked(), no_run_uses);
         Ok(results.finish(Some(plan.runs()), untested))
     }
@@ -228,7 +241,7 @@ impl Results {
             })
             .collect();
         if cell.runs < plan.seeds.count {
-            let evidence = format!("{} runs of the cell finished", cell.runs);
+            let evidence = format!("{} runs of this combination finished", cell.runs);
             let check = Check::not_tested(CheckKind::Completion, INTERRUPTED, evidence);
             totals.push(CheckTotal::new(check, plan.strict));
         }

@@ -72,7 +72,7 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
             format!("the leader of {} changed {}", name(it), late(at))
         }
         CutShort::IsrShrank(it, at) => format!("the ISR of {} shrank {}", name(it), late(at)),
-        CutShort::Operation(fault) => format!("the operation \"{fault}\" did not finish"),
+        CutShort::Operation(fault) => format!("the steps of \"{fault}\" did not finish"),
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),
         CutShort::Records => "records were still waiting".to_owned(),

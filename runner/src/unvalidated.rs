@@ -53,7 +53,7 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
             DiskDelay { .. } | Limit(Device::Disk, ..) => Some("disks"),
             Stop(spec::Stop::PowerLoss(_), _) => Some("power loss"),
             Pause(length) if wakes_as_leader(spec, target, length) => {
-                Some("the ISR check of a waking leader")
+                Some("the followers that a leader removes after its pause")
             }
             Pause(_) | Stop(spec::Stop::Shutdown, _) => handover,
             Stop(spec::Stop::Crash | spec::Stop::DiskLoss, _)

@@ -15,15 +15,23 @@ pub struct LibraryEntry {
 }
 
 macro_rules! entries {
-    ($folder:literal: $($name:literal),* $(,)?) => {
-        &[$(LibraryEntry {
+    ($($folder:literal: $($name:literal),* $(,)?);+) => {
+        &[$($(LibraryEntry {
             name: $name,
             text: include_str!(concat!("../", $folder, "/", $name, ".toml")),
-        }),*]
+        }),*),+]
     };
 }
 
 const GROUPS: &[(&str, &[LibraryEntry])] = &[
+    (
+        "Start here: four Kafka tickets",
+        entries![
+            "library/isr-rules": "kafka-4485";
+            "library/lag": "kafka-14112", "kip-1226";
+            "library/timestamps": "kafka-3026"
+        ],
+    ),
     (
         "Incidents",
         entries!["library/incidents":
@@ -63,9 +71,8 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
         ],
     ),
     (
-        "KAFKA-4485 and ISR rules",
+        "Rules for the in-sync replicas (ISR)",
         entries!["library/isr-rules":
-            "kafka-4485",
             "kafka-4485-scaled",
             "kafka-4485-stall",
             "kafka-4485-two-replicas",
@@ -110,10 +117,8 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     (
         "Lag of mirrors and share groups",
         entries!["library/lag":
-            "kafka-14112",
             "mirror-lag-gaps",
             "mirror-lag-source-recreated",
-            "kip-1226",
             "share-lag-failed-writes",
             "share-lag-loses-acquired",
             "share-lag-moves-back",
@@ -122,7 +127,6 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     (
         "Timestamps",
         entries!["library/timestamps":
-            "kafka-3026",
             "timestamps-failover",
             "timestamps-units",
             "timestamps-retries",

@@ -32,7 +32,7 @@ use crate::read::read_file;
 use crate::rule_file::{InvariantFile, RuleFile};
 use crate::schema::SchemaNode;
 use crate::source::Sources;
-use crate::suggest::did_you_mean;
+use crate::suggest::{nearest, quoted_list};
 use crate::sweep::{Axis, SweepSpec};
 
 /// Keys that select or judge the runs of a built-in scenario, and do not change them.
@@ -331,6 +331,16 @@ impl Scenario {
         });
         let is_changed = self.drops_expectations(point.iter().map(|(axis, _)| *axis));
         self.reload(self.layers_with(layers), is_changed)
+    }
+
+    /// Returns the index of the value of `axis` that the scenario has without a sweep.
+    /// Returns `None` unless exactly one value leaves its runs unchanged.
+    pub fn own_value(&self, axis: &Axis) -> Option<usize> {
+        let unchanged = axis.values().iter().positions(|value| {
+            let layer = Layer::of_override(LayerKind::Vary, axis.key(), value.text());
+            self.runs_like(self.layers_with([layer]))
+        });
+        unchanged.exactly_one().ok()
     }
 
     /// Whether it was selected from the library by its name.
@@ -715,7 +725,22 @@ impl Input {
     }
 }
 
+/// Suggests a file with this stem, a similar name, and names that contain it.
 fn suggest_library_name(name: &str) -> Option<String> {
-    did_you_mean(name, library().iter().map(|entry| entry.name))
-        .or(Some("`isrlab list` shows all scenarios".into()))
+    let file = format!("{name}.toml");
+    let file = Path::new(&file).is_file().then_some(file.as_str());
+    let names = || library().iter().map(|entry| entry.name);
+    let mut similar = Vec::from_iter(
+        names()
+            .filter(|it| name.len() > 2 && it.contains(name))
+            .take(3),
+    );
+    if similar.is_empty() {
+        similar.extend(nearest(name, names()));
+    }
+    similar.splice(..0, file);
+    Some(match similar[..] {
+        [] => "`isrlab list` shows all scenarios".into(),
+        _ => format!("did you mean {}?", quoted_list(&similar)),
+    })
 }

@@ -1,5 +1,7 @@
 //! Wording for error messages: "did you mean" suggestions, lists and excerpts.
 
+use isrlab_sim::summary::Metric;
+
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // Nobody misspells such a long name, and comparing it is slow.
@@ -40,10 +42,13 @@ pub(crate) fn did_you_mean<'a>(name: &str, names: impl Iterator<Item = &'a str>)
     nearest(name, names).map(|near| format!("did you mean \"{near}\"?"))
 }
 
-/// Suggests up to three known metrics for an unknown name, and says where all are listed.
+/// Suggests up to three known metrics for an unknown name. It also searches their labels in tables.
 pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> String {
     let similarity = |metric: &str| {
-        if metric.contains(name) {
+        let label = Metric::find(metric).and_then(|it| it.label);
+        if label.is_some_and(|it| it.to_lowercase().contains(&name.to_lowercase())) {
+            2.0
+        } else if metric.contains(name) {
             1.0
         } else {
             strsim::jaro_winkler(name, metric)
@@ -53,12 +58,10 @@ pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> 
     near.retain(|(similarity, _)| (4..300).contains(&name.len()) && *similarity > 0.85);
     near.sort_by(|a, b| b.0.total_cmp(&a.0));
     let near: Vec<&str> = near.iter().take(3).map(|(_, metric)| *metric).collect();
-    let hint = if near.is_empty() {
-        String::new()
-    } else {
-        format!("did you mean {}? ", near.join(" or "))
-    };
-    format!("{hint}docs/reference/output.md describes all metrics")
+    match near[..] {
+        [] => "no metric has this name. The metrics are the columns of summary.csv, which each replay writes".into(),
+        _ => format!("did you mean {}?", near.join(" or ")),
+    }
 }
 
 /// Returns `"a", "b" or "c"`.
@@ -133,10 +136,8 @@ mod tests {
             "produce_latency_p99_ms",
         ];
         let hint = |name: &str| similar_metrics(name, known.into_iter());
-        assert!(
-            hint("isr_shrink").starts_with("did you mean isr_shrinks? docs/reference/output.md")
-        );
-        assert!(hint("latency").starts_with("did you mean produce_latency_p99_ms? "));
-        assert!(hint("colour").starts_with("docs/reference/output.md"));
+        assert!(hint("isr_shrink").starts_with("did you mean isr_shrinks?"));
+        assert!(hint("latency").starts_with("did you mean produce_latency_p99_ms?"));
+        assert!(hint("colour").starts_with("no metric"));
     }
 }

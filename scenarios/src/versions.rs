@@ -9,9 +9,12 @@ const INTRODUCTION: &str = "\
 
 # Kafka versions
 
-A *profile* such as `kafka-3.9` has the rules, defaults and defects of that version's latest patch release; only `kafka-2.0` is 2.0.0.
+A *profile* is the Kafka behaviour that a run uses. You choose it with `--profile`, and `isrlab list --profiles` lists all.
+
+Most profiles are versions. `kafka-3.9` has the rules, defaults and known bugs of the latest 3.9 release. Only `kafka-2.0` means the first release, 2.0.0.
 Versions from 3.3 on use KRaft, except `kafka-3.3-zk` to `kafka-3.9-zk`.
-An *ISR profile* such as `pre-4485` is only a membership rule, with the defaults of 0.11. `isrlab list --profiles` lists both kinds.
+
+The other profiles, such as `pre-4485` and `post-4485`, differ only in their rule for ISR membership. They all have the defaults of Kafka 0.11, so you can compare the rules alone.
 
 ## What changed
 ";
@@ -42,7 +45,7 @@ pub(crate) fn versions_with(has: impl Fn(&Profile) -> bool) -> Option<String> {
 
 fn append_defects(page: &mut String) {
     page.push_str(
-        "\n## Known defects\n\nThe scenario keys `defects` and `fixed` add and remove these. \
+        "\n## Known bugs\n\nEach profile has the bugs of its version. `--set fixed=NAME` removes one, and `--set defects=NAME` adds one. \
          The ranges omit the `-zk` profiles.\n",
     );
     let rows = Defect::ALL.map(|defect| {
@@ -54,7 +57,7 @@ fn append_defects(page: &mut String) {
         ]
         .map(String::from)
     });
-    *page += &table(["defect", "profiles", "effect"], rows);
+    *page += &table(["bug", "profiles", "effect"], rows);
 }
 
 fn append_clients(page: &mut String) {

@@ -2,6 +2,7 @@
 
 >>> import isrlab
 >>> result = isrlab.replay("broker-killed", profile=["kafka-3.9", "kafka-4.4"])
+>>> print(result)  # the same summary as in a terminal
 >>> result.held
 True
 >>> result.table("events").query("event == 'election'")  # a pandas data frame
@@ -9,6 +10,9 @@ True
 Options have the names of the command line, with underscores: `--max-states 1000` is
 `max_states=1000`. A list repeats an option, a dictionary gives `KEY=VALUE`, and True sets a flag.
 `isrlab replay --help` lists them.
+
+A duration is a text such as `"10s"`, or a `timedelta`. A scenario, `rule`, `invariants` and
+`properties` can each be a file, the text of such a file, or a dictionary with its keys.
 """
 
 from __future__ import annotations
@@ -25,26 +29,43 @@ import sysconfig
 import tempfile
 import weakref
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
 import tomli_w
 from tqdm import tqdm
 
-__all__ = ["Failure", "Result", "check", "fuzz", "logs", "replay", "shrink", "sweep"]
+__all__ = [
+    "Failure",
+    "Result",
+    "check",
+    "fuzz",
+    "logs",
+    "replay",
+    "show",
+    "shrink",
+    "sweep",
+    "trace",
+]
 
 _Path = str | os.PathLike[str]
 
 Scenario = _Path | Mapping[str, Any]
-"""The name of a built-in scenario, a file, TOML text with line breaks, or a dictionary."""
+"""The name of a built-in scenario, a file, TOML text, or a dictionary."""
+
+_FILE_OPTIONS = {"rule": ".toml", "invariants": ".toml", "properties": ".properties"}
+"""The options that read files, and the suffix of such a file."""
+
+_kept_results: set[Result] = set()
+"""The results whose files must stay, because a caller has their paths."""
 
 
 class Failure(Exception):
     """isrlab rejected the input, was interrupted, or could not read or write a file.
 
     For a mistake in a scenario, `error` has its `file`, `line`, `column`, `key`, `message`, `accepted`
-    and `help`. Lines and columns count from 1.
+    and `help`. Lines and columns count from 1. `trace` and `show` leave `error` empty.
     """
 
     def __init__(self, message: str, exit_code: int, error: dict[str, Any]):
@@ -53,18 +74,25 @@ class Failure(Exception):
         self.error = error
 
 
-@dataclass(frozen=True)
 class Result:
-    """The result of a command.
+    """The result of a command. It prints like the command, and a notebook also shows its figures.
 
-    The files in `folder` are deleted together with this object, unless the call had `out`.
+    Pass `out="FOLDER"` to keep its files. Otherwise they are deleted together with this object.
+    If you have used `folder` or `figures`, they stay until Python exits.
     """
 
-    data: dict[str, Any]
-    """The JSON document that the command prints."""
-    folder: Path
-    notes: list[str]
-    """The notes of the command, such as the profile that a release selects."""
+    def __init__(self, data: dict[str, Any], folder: Path, notes: list[str]):
+        self.data = data
+        """The JSON document that the command prints."""
+        self.notes = notes
+        """The notes of the command, such as the profile that a release selects."""
+        self._folder = folder
+
+    @property
+    def folder(self) -> Path:
+        """The folder with the tables, the figures and `report.html`."""
+        _kept_results.add(self)
+        return self._folder
 
     @property
     def verdict(self) -> str:
@@ -87,19 +115,19 @@ class Result:
 
     @property
     def held(self) -> bool:
-        """Whether the command exited with 0: it finished, and no check failed."""
+        """Whether the command exited with 0: it finished, and found no unexpected violation."""
         return self.data.get("exit_code", 0) == 0
 
     @property
     def tables(self) -> list[str]:
         """The names that `table` accepts."""
-        return sorted(file.stem for file in self.folder.glob("*.csv"))
+        return sorted(file.stem for file in self._folder.glob("*.csv"))
 
     def table(self, name: str) -> Any:
         """Reads a table as a pandas data frame. Its file is `folder / f"{name}.csv"`."""
         import pandas
 
-        file = self.folder / f"{name}.csv"
+        file = self._folder / f"{name}.csv"
         if not file.exists():
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
         return pandas.read_csv(file, low_memory=False)
@@ -109,9 +137,12 @@ class Result:
         """The SVG files."""
         return sorted(self.folder.glob("*.svg"))
 
+    def __repr__(self) -> str:
+        return self.data["text"].rstrip()
+
     def _repr_html_(self) -> str:
-        figures = "".join(file.read_text("utf-8") for file in self.figures)
-        return f"<p><b>{html.escape(self.verdict)}</b></p>{figures}"
+        figures = "".join(file.read_text("utf-8") for file in sorted(self._folder.glob("*.svg")))
+        return f"<pre>{html.escape(repr(self))}</pre>{figures}"
 
 
 def replay(scenario: Scenario, **options: Any) -> Result:
@@ -127,8 +158,8 @@ def sweep(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
     """
     if isinstance(vary, Mapping):
         vary = {
-            key: values if isinstance(values, str) else ",".join(map(_format_value, values))
-            for key, values in vary.items()
+            key: ",".join(map(_format_value, _as_list(values)))
+            for key, values in _plain(vary).items()
         }
     return _run("sweep", scenario, vary=vary, **options)
 
@@ -139,11 +170,11 @@ def fuzz(scenario: Scenario | None = None, **options: Any) -> Result:
     Pass `seeds=10_000` or `budget="5m"`. `findings` has the violations, and
     `data["search"]["examples"]` their files.
     """
-    return _run("fuzz", [] if scenario is None else scenario, **options)
+    return _run("fuzz", scenario, **options)
 
 
 def shrink(scenario: Scenario, **options: Any) -> Result:
-    """Makes a failing scenario small and plain.
+    """Minimises a failing scenario: removes everything that the failure does not need.
 
     `data["story"]` explains the failure. `data["toml"]` is the new scenario, which `replay` accepts.
     """
@@ -157,8 +188,24 @@ def check(model: str, **options: Any) -> Result:
 
 def logs(files: _Path | Iterable[_Path], **options: Any) -> Result:
     """Reads the logs of real brokers, and reports ISR changes, elections and truncations."""
-    files = [files] if isinstance(files, (str, os.PathLike)) else files
-    return _run("logs", [os.fspath(file) for file in files], **options)
+    return _run("logs", files, **options)
+
+
+def trace(scenario: Scenario, **options: Any) -> Any:
+    """Returns the events of one run as a pandas data frame, with `time_ms`, `kind` and their fields.
+
+    Select events as in `kind="Fetch"`, `around="isr-shrink"` or `from_="19s", to="21s"`.
+    Raises `Failure` if none matches.
+    """
+    import pandas
+
+    lines = _output("trace", scenario, **options, format="jsonl").split("\n")
+    return pandas.DataFrame(json.loads(line) for line in lines if line)
+
+
+def show(name: str) -> str:
+    """Returns the TOML text of a built-in scenario, rule or formula. You can edit it, and run it."""
+    return _output("show", name)
 
 
 def _program() -> str:
@@ -172,22 +219,67 @@ def _program() -> str:
     return program
 
 
-def _arguments(options: Mapping[str, Any]) -> Iterable[str]:
-    for name, value in options.items():
-        option = "--" + name.rstrip("_").replace("_", "-")
-        if isinstance(value, Mapping):
-            value = [f"{key}={_format_value(item)}" for key, item in value.items()]
-        for item in value if isinstance(value, (list, tuple)) else [value]:
-            if item is True:
-                yield option
-            elif item is not None and item is not False:
-                yield from (option, _format_value(item))
+def _plain(value: Any) -> Any:
+    """Converts durations, paths, and the numbers and arrays of NumPy to the types of TOML."""
+    if isinstance(value, Mapping):
+        return {key: _plain(item) for key, item in value.items()}
+    if isinstance(value, Iterable) and not isinstance(value, str):
+        return [_plain(item) for item in value]
+    if hasattr(value, "dtype"):
+        # NumPy converts a duration in nanoseconds to a number without a unit.
+        value = (value.astype("timedelta64[us]") if value.dtype.kind == "m" else value).item()
+    if isinstance(value, timedelta):
+        return f"{value / timedelta(milliseconds=1):.3f}".removesuffix(".000") + "ms"
+    if isinstance(value, float) and value.is_integer():
+        return int(value)
+    return os.fspath(value) if isinstance(value, os.PathLike) else value
+
+
+def _as_list(value: Any) -> list[Any]:
+    if value is None:
+        return []
+    return value if isinstance(value, list) else [value]
 
 
 def _format_value(value: Any) -> str:
-    if isinstance(value, bool):
-        return str(value).lower()
-    return os.fspath(value) if isinstance(value, os.PathLike) else str(value)
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _assignments(values: Mapping[str, Any]) -> list[str]:
+    return [f"{key}={_format_value(value)}" for key, value in values.items()]
+
+
+def _as_files(sources: Any, first: Path) -> list[str]:
+    """Writes each dictionary or text to a file that is named like `first`. Other sources stay."""
+    arguments = []
+    for number, source in enumerate(_as_list(sources), 1):
+        if isinstance(source, Mapping):
+            is_toml = first.suffix == ".toml"
+            source = (tomli_w.dumps(source) if is_toml else "\n".join(_assignments(source))) + "\n"
+        # A text has a line break, or begins with `key = `. A name, path or formula does neither.
+        if re.search(r'\n|^[\w."-]+ = ', source):
+            file = first if number == 1 else first.with_stem(f"{first.stem}-{number}")
+            file.write_text(source, "utf-8")
+            source = str(file)
+        arguments.append(source)
+    return arguments
+
+
+def _command(subcommand: str, source: Any, options: Mapping[str, Any], inputs: Path) -> list[str]:
+    """Builds a command line, and writes the files that it reads to the folder `inputs`."""
+    command = [_program(), subcommand, *_as_files(_plain(source), inputs / "scenario.toml")]
+    for name, value in _plain(options).items():
+        option = "--" + name.rstrip("_").replace("_", "-")
+        if name in _FILE_OPTIONS:
+            value = _as_files(value, inputs / f"my-{name}{_FILE_OPTIONS[name]}")
+        elif isinstance(value, Mapping):
+            value = _assignments(value)
+        for item in _as_list(value):
+            if item is True:
+                command.append(option)
+            elif item is not False:
+                command += [option, str(item)]
+    return command
 
 
 def _call(command: list[str]) -> subprocess.CompletedProcess[str]:
@@ -227,22 +319,29 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
                 yield line
 
 
+def _failure(process: subprocess.CompletedProcess[str], error: dict[str, Any]) -> Failure:
+    return Failure(process.stderr.strip().removeprefix("error: "), process.returncode, error)
+
+
+def _output(subcommand: str, source: Any, **options: Any) -> str:
+    """Runs a command that writes no files, and returns what it prints."""
+    with tempfile.TemporaryDirectory(prefix="isrlab-") as temporary:
+        process = _call(_command(subcommand, source, options, Path(temporary)))
+    if process.returncode != 0:
+        raise _failure(process, {})
+    return process.stdout
+
+
 def _run(subcommand: str, source: Any, out: _Path | None = None, **options: Any) -> Result:
     with contextlib.ExitStack() as cleanup:
         temporary = Path(tempfile.mkdtemp(prefix="isrlab-"))
         cleanup.callback(shutil.rmtree, temporary, ignore_errors=True)
-        if isinstance(source, Mapping) or (isinstance(source, str) and "\n" in source):
-            text = tomli_w.dumps(source) if isinstance(source, Mapping) else source
-            source = temporary / "scenario.toml"
-            source.write_text(text, "utf-8")
-        sources = source if isinstance(source, list) else [os.fspath(source)]
         folder = Path(out or temporary / "out")
-        arguments = _arguments({**options, "format": "json", "out": folder})
-        process = _call([_program(), subcommand, *sources, *arguments])
+        options = {**options, "format": "json", "out": folder}
+        process = _call(_command(subcommand, source, options, temporary))
         data = json.loads(process.stdout) if process.stdout.startswith("{") else {"error": {}}
         if "error" in data:
-            message = process.stderr.strip().removeprefix("error: ")
-            raise Failure(message, process.returncode, data["error"])
+            raise _failure(process, data["error"])
         result = Result(data, folder, re.findall(r"(?m)^note: (.*)", process.stderr))
         weakref.finalize(result, cleanup.pop_all().close)
         return result

@@ -20,7 +20,7 @@ from clusters import wait_for, workers_in
 PROGRAM = isrlab._program()
 SWEEP = ["sweep", "broker-killed", "--vary=broker.session.timeout.ms=3s..9s/4", "--seeds=4"]
 if os.environ.get("ISRLAB_MILLION"):
-    SWEEP = ["sweep", "flapping-map", "--seeds=3907", "--duration=50ms"]
+    SWEEP = ["sweep", "flapping-map", "--seeds=4808", "--duration=50ms"]
 SEARCH = ["fuzz", "--profile=kafka-0.10.2", "--profile=kafka-4.4", "--seeds=300"]
 ENDLESS = ["sweep", "flapping-map", "--duration=100h"]
 EXIT_CODES = {"sweep": 0, "fuzz": 1}

@@ -2,10 +2,14 @@
 
 import contextlib
 import io
+import subprocess
+import tempfile
 import unittest
+from datetime import timedelta
 from pathlib import Path
 
 import isrlab
+import numpy as np
 
 CLUSTER = {
     "title": "A small cluster",
@@ -16,6 +20,7 @@ CLUSTER = {
     "producer": [{"name": "app", "acks": "all", "rate": "100/s"}],
     "fault": [{"name": "killed", "kind": "crash", "broker": 1, "at": "20s"}],
 }
+SLACK = {"name": "slack", "base": "pre-4485", "caught.up.now": "lag <= 2"}
 
 
 class Package(unittest.TestCase):
@@ -28,6 +33,61 @@ class Package(unittest.TestCase):
         self.assertIn("<svg", result._repr_html_())
         with self.assertRaisesRegex(KeyError, "there are .*summary"):
             result.table("none")
+
+    def test_a_result_prints_like_the_command(self):
+        for flags in ([], ["--verbose"]):
+            with tempfile.TemporaryDirectory() as folder:
+                result = isrlab.replay("broker-killed", out=folder, verbose=bool(flags))
+                command = [isrlab._program(), "replay", "broker-killed", "--out", folder, *flags]
+                self.assertEqual(f"{result}\n", subprocess.check_output(command, encoding="utf-8"))
+
+    def test_a_notebook_shows_the_counterexample(self):
+        result = isrlab.check("isr", rule=SLACK, property="stays-in-isr")
+        self.assertFalse(result.held)
+        self.assertIn("The leader appends records 0 to 2", result._repr_html_())
+        self.assertRegex(result._repr_html_(), r"(?s)Guarantees.*Counterexample to stays-in-isr")
+
+    def test_rules_can_be_dictionaries_texts_and_names(self):
+        rules = [isrlab.show("hybrid"), 'leaves = "lag > 9"', SLACK, "hybrid"]
+        profiles = isrlab.replay(CLUSTER, rule=rules).table("summary")["profile"]
+        names = {profile.split("+")[-1] for profile in profiles}
+        self.assertEqual(names, {"kafka-4.4", "my-rule", "my-rule-2", "slack", "hybrid"})
+
+    def test_invariants_and_properties_can_be_dictionaries(self):
+        result = isrlab.replay(
+            CLUSTER,
+            invariants={"invariant": [{"name": "full", "condition": "isr_size == 3"}]},
+            properties={"broker.session.timeout.ms": 4000},
+        )
+        self.assertEqual([finding["property"] for finding in result.findings], ["full"])
+        self.assertLess(result.table("summary")["unavailable_ms_max"].item(), 6000)
+
+    def test_durations_can_be_computed(self):
+        scenario = {**CLUSTER, "duration": timedelta(seconds=1), "fault": []}
+        for values, expected_ms in [
+            ([f"{x}ms" for x in np.geomspace(10, 100, 3)], [10, 31.622777, 100]),
+            ([timedelta(microseconds=1500), timedelta(seconds=0.1)], [1.5, 100]),
+            (np.array([2_000_000, 3_000_000], "timedelta64[ns]"), [2, 3]),
+        ]:
+            runs = isrlab.sweep(scenario, vary={"link.follower.latency": values}).table("summary")
+            self.assertEqual(runs["link.follower.latency_ms"].tolist(), expected_ms)
+
+    def test_numbers_can_come_from_numpy(self):
+        key = "broker.session.timeout.ms"
+        result = isrlab.sweep(CLUSTER, vary={key: np.linspace(6000, 9000, 2)}, seeds=np.int64(1))
+        self.assertEqual(result.table("summary")[key].tolist(), [6000, 9000])
+
+    def test_files_outlive_a_result_only_if_their_paths_were_requested(self):
+        self.assertIn("<svg", isrlab.replay(CLUSTER).figures[0].read_text("utf-8"))
+        self.assertTrue((isrlab.replay(CLUSTER).folder / "report.html").exists())
+        self.assertFalse(isrlab.replay(CLUSTER)._folder.exists())
+
+    def test_a_trace_is_a_frame(self):
+        events = isrlab.trace(CLUSTER, kind="sent", from_="1s", to=timedelta(seconds=2))
+        self.assertEqual(set(events["kind"]), {"sent"})
+        self.assertTrue(events["time_ms"].between(1000, 2000).all())
+        with self.assertRaisesRegex(isrlab.Failure, "broker-killed"):
+            isrlab.trace("broker-kiled")
 
     def test_a_search_needs_no_scenario(self):
         result = isrlab.fuzz(seeds=20, no_shrink=True, set={"fuzz.kinds": "crash,pause"})
@@ -66,7 +126,7 @@ class Package(unittest.TestCase):
     def test_a_long_sweep_shows_a_bar_and_can_be_interrupted(self):
         class Screen(io.StringIO):
             def write(self, text):
-                if "of 256000 runs" in text:
+                if "of 208000 runs" in text:
                     raise KeyboardInterrupt
 
         with contextlib.redirect_stderr(Screen()), self.assertRaises(KeyboardInterrupt):

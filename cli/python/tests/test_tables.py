@@ -8,14 +8,18 @@ import isrlab
 import pandas as pd
 import polars as pl
 
-KEYS = ["profile", "producer.p.arrivals.mean_ms", "link.follower.latency.median_ms"]
+KEYS = ["profile", "producer.p.arrivals.rate_per_s", "link.follower.latency.median_ms"]
 
 
 class Tables(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        isrlab.sweep("flapping-map", out=cls.folder)
+        vary = {
+            "producer.p.arrivals.rate": ["10/s", "40/s", "80/s"],
+            "link.follower.latency.median": ["25ms", "62.5ms"],
+        }
+        isrlab.sweep("flapping-map", vary=vary, seeds=5, duration="10m", out=cls.folder)
         cls.runs = pd.read_csv(cls.folder / "summary.csv")
         cls.cells = pd.read_csv(cls.folder / "cells.csv")
 
@@ -23,9 +27,9 @@ class Tables(unittest.TestCase):
         return self.cells[self.cells["metric"] == metric].set_index(KEYS).sort_index()
 
     def test_both_libraries_read_every_row(self):
-        self.assertEqual(len(self.runs), 1280)
+        self.assertEqual(len(self.runs), 60)
         runs = pl.scan_csv(self.folder / "summary.csv", infer_schema_length=None)
-        self.assertEqual(runs.group_by(KEYS).len().collect()["len"].to_list(), [5] * 256)
+        self.assertEqual(runs.group_by(KEYS).len().collect()["len"].to_list(), [5] * 12)
         cells = pl.read_csv(self.folder / "cells.csv", infer_schema_length=None)
         self.assertEqual(cells.height, len(self.cells))
 
@@ -37,9 +41,9 @@ class Tables(unittest.TestCase):
 
     def test_the_cells_form_a_grid(self):
         grid = self.statistics("isr_flaps").loc["pre-4485"]["mean"].unstack()
-        self.assertEqual(grid.shape, (16, 8))
-        self.assertEqual(grid.loc[100, 25], 0)
-        self.assertGreater(grid.loc[25, 62.5], 1)
+        self.assertEqual(grid.shape, (3, 2))
+        self.assertEqual(grid.loc[10, 25], 0)
+        self.assertGreater(grid.loc[40, 62.5], 1)
 
     def test_a_proportion_is_uncertain_even_if_all_runs_agree(self):
         flapped = self.statistics("flapped")

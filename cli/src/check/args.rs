@@ -19,9 +19,8 @@ use crate::scenario::print_selected;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated, except as allowed. Without a profile or ISR rule, the documented
-     violations are expected; for your own lag formula, those of the recommended one
-  1  another violation was found. With the default profiles and bounds: a result is not as documented
+  0  no guarantee is violated. Without --profile or an ISR rule, known violations pass too
+  1  a guarantee is violated, or a default search does not give its known result
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
      property was never tested; with --strict, anything was never tested
@@ -43,13 +42,10 @@ pub(crate) enum Show {
     Full,
 }
 
-// The options of all checks. A doc comment here would become the description of each check.
+// The options that `check` and `explore` share. A doc comment here would become the description of each check.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
-pub(crate) struct Common {
-    /// Number of searches that run in parallel; it does not affect results [default: all cores]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
-    pub threads: Option<u16>,
+pub(crate) struct SearchOptions {
     /// Stop each search after this many distinct states [default: none; in `cluster`, 400,000 once a guarantee is violated]
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
@@ -67,12 +63,20 @@ pub(crate) struct Common {
     /// Show a counterexample to this property, and write or save only those; repeatable
     #[arg(long = "property", value_name = "NAME", help_heading = "Output")]
     pub properties: Vec<String>,
+}
+
+// The options of `check`, for all models.
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Search")]
+pub(crate) struct Common {
+    /// Number of searches that run in parallel; it does not affect results [default: all cores]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    pub threads: Option<u16>,
+    #[command(flatten)]
+    pub search: SearchOptions,
     /// Show all counterexamples, in this detail
     #[arg(long, value_enum, help_heading = "Output")]
     pub show: Option<Show>,
-    /// Also print every property, each single result, and what each search covered
-    #[arg(long, help_heading = "Output")]
-    pub full: bool,
     #[command(flatten, next_help_heading = "Output")]
     pub output: OutputOptions,
     /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr and cluster
@@ -95,7 +99,7 @@ pub(crate) struct Listen {
     #[arg(long, default_value_t = 3000)]
     pub port: u16,
     #[command(flatten)]
-    pub common: Common,
+    pub search: SearchOptions,
 }
 
 /// The selected check, the values of its parameters, and the options that all checks share.
@@ -107,14 +111,12 @@ pub(crate) struct ModelArgs<T> {
     pub options: T,
 }
 
-impl CheckArgs {
-    pub(crate) fn request(&self) -> Result<Request, RunError> {
-        let options = &self.options;
+impl<T> ModelArgs<T> {
+    pub(crate) fn request(&self, options: &SearchOptions) -> Result<Request, RunError> {
         let mut values = self.values.clone();
         values.resolve(print_selected).map_err(RunError::refused)?;
         Ok(Request {
             values,
-            threads: options.threads.map(usize::from),
             limits: Limits {
                 max_states: options.max_states,
                 timeout: options
@@ -126,6 +128,7 @@ impl CheckArgs {
             properties: options.properties.clone(),
             gate: options.gate.to_gate(),
             strict: options.strict,
+            ..Request::default()
         })
     }
 }
@@ -151,7 +154,7 @@ fn option(
         // clap would refuse the names of releases, and combined conditions.
         ParameterKind::Names(names) if matches!(*name, "profile" | "condition") => arg
             .value_name("NAME")
-            .help(format!("{about} [{name}s: {}]", names().join(", ")))
+            .help(format!("{about} [possible values: {}]", names().join(", ")))
             .value_delimiter(',')
             .action(ArgAction::Append),
         ParameterKind::Names(_) if any_text.is_some() => {

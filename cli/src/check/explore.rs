@@ -1,17 +1,19 @@
 //! `isrlab explore`: serves stateright's Explorer.
 //!
 //! stateright's server trusts every `Content-Length` and has no timeouts. So it runs behind a proxy that forwards only
-//! the method and the path of a request.
+//! the method and the path of a request. The proxy also puts the results of our own search on the page.
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use isrlab_checker::Verdict;
+use isrlab_checker::{ExplorerModel, Report, Verdict};
+use isrlab_models::check::Cell;
 use isrlab_runner::{ExitCode, RunError};
+use serde_json::{Value, json};
 use stateright::Model;
 
-use super::args::{CheckArgs, ExploreArgs};
+use super::args::ExploreArgs;
 use crate::http::{self, Request, Response, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
@@ -20,14 +22,10 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The default of `--timeout`. A model that is too large to search can still be explored by hand.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs the check. Then serves the model with its most important violation, until the process ends.
+/// Searches until it has a counterexample. Then serves that model, until the process ends.
 pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
-    let check = CheckArgs {
-        check: args.check,
-        values: args.values.clone(),
-        options: args.options.common.clone(),
-    };
-    let mut request = check.request()?;
+    let mut request = args.request(&args.options.search)?;
+    request.stops_at_counterexample = true;
     request.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
     let listen = |port| {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -40,44 +38,119 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
             })
     };
     let (address, listener) = listen(args.options.port)?;
-    let (code, results) = super::run(&check, &request)?;
+    crate::output::note("Searching for a counterexample...");
+    let results = args
+        .check
+        .run(&request, &mut |_| ())
+        .map_err(RunError::refused)?;
     let Some(cell) = results.selected_cells().next() else {
-        return Ok(ExitCode::worst([code, ExitCode::NothingRan]));
+        return Ok(ExitCode::NothingRan);
     };
-    let title = cell.checker.title.clone();
-    let reason = match cell.verdict {
-        Verdict::Violated => format!("It violates {}", cell.property),
-        _ => format!("The search found no violation of {}", cell.property),
+    let title = &cell.checker.title;
+    let mut report = results.report(cell).clone();
+    // `check isr` derives a model with a single property for the Explorer, and has not searched that yet.
+    if report.model != *title && cell.verdict != Verdict::Inconclusive {
+        report = cell.checker.run(&request.limits, &mut |_| ());
+        // stateright only takes static names, so the user's invariant has a placeholder there.
+        report.properties[0].name.clone_from(&cell.property);
+    }
+    let model = cell.checker.explorer_model();
+    let page = Page::new(cell, &report, &model);
+    let opening = match page.counterexample {
+        Some(_) => format!(
+            "The page opens at the end of a counterexample to {}. Click a step to see its state.",
+            cell.property
+        ),
+        None if cell.verdict == Verdict::Violated => format!(
+            "The page opens at the start. `isrlab check` prints the counterexample to {}.",
+            cell.property
+        ),
+        None if !results.reports.iter().all(Report::is_complete) => {
+            "The search stopped early without a counterexample, so the page opens at the start."
+                .to_owned()
+        }
+        None => "The search found no counterexample, so the page opens at the start.".to_owned(),
     };
-    let note = format!(
-        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{reason}; --property and --profile select another model."
-    );
     // stateright binds its port itself, so only find a free one.
     let (server, _) = listen(0)?;
-    // stateright only takes static names, so the user's invariant has a placeholder there.
-    let has_name = (cell.checker.properties.iter()).any(|it| it.name == cell.property);
-    let invariant = (!has_name).then(|| cell.property.clone());
     let proxy = move |request| {
-        forward(&request, server, &title, invariant.as_deref()).unwrap_or_else(|error| {
+        forward(&request, server, &page).unwrap_or_else(|error| {
             http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string())
         })
     };
-    let model = cell.checker.explorer_model();
     std::thread::spawn(move || model.checker().serve(server));
-    crate::output::note(&note);
+    crate::output::note(&format!(
+        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{opening}\n--property and --profile select another model."
+    ));
     http::serve(listener, 0, proxy)
         .map_err(|error| RunError::refused(format!("failed to serve: {error}")))?;
-    Ok(code)
+    Ok(ExitCode::Held)
+}
+
+/// The results of a search, in the form that the Explorer's page reads.
+struct Page {
+    /// Replaces stateright's status. A property in it is `[expectation, name, counterexample]`.
+    status: Value,
+    /// The path at which the page opens, such as `0/2/1`.
+    counterexample: Option<String>,
+}
+
+impl Page {
+    fn new(cell: &Cell, report: &Report, model: &ExplorerModel) -> Self {
+        let path = |name: &str| {
+            let indices = model.path(report.property(name)?.counterexample.as_ref()?)?;
+            Some(Vec::from_iter(indices.iter().map(usize::to_string)).join("/"))
+        };
+        // The page says that a property without a path holds. So it does not get the undecided ones.
+        let properties = report.properties.iter().filter_map(|it| {
+            let path = path(&it.name);
+            (path.is_some() || it.verdict == Verdict::Holds)
+                .then(|| json!(["Always", it.name, path]))
+        });
+        let status = json!({
+            "model": cell.checker.title,
+            "done": report.is_complete(),
+            "recent_path": report.stopped.map(|reason| format!("stopped by {reason}")),
+            "state_count": report.transitions,
+            "unique_state_count": report.distinct_states,
+            "max_depth": report.depth.map_or(json!("unknown"), Value::from),
+            "properties": Vec::from_iter(properties),
+        });
+        Page {
+            status,
+            counterexample: path(&cell.property),
+        }
+    }
+
+    /// Adapts the body of stateright's successful response to a request for `path`.
+    fn adapt(&self, path: &str, body: String) -> io::Result<String> {
+        Ok(match path {
+            "/.status" => self.status.to_string(),
+            // The only button starts stateright's own search.
+            "/app.css" => body + "\nbutton { display: none; }",
+            "/app.js" => format!(
+                "if (!location.hash) history.replaceState(null, '', '#/steps/{}');\n{}",
+                self.counterexample.as_deref().unwrap_or("0"),
+                body.replace("Pre-init", "(choose an initial state)")
+            ),
+            _ if path.starts_with("/.states") => {
+                let mut steps: Vec<Value> = serde_json::from_str(&body)?;
+                for (number, step) in (1..).zip(&mut steps) {
+                    step["properties"] = self.status["properties"].clone();
+                    if step["action"].is_null() {
+                        step["action"] = format!("the run starts in initial state {number}").into();
+                    }
+                }
+                json!(steps).to_string()
+            }
+            _ => body,
+        })
+    }
 }
 
 /// Sends the request's method and path to stateright's server. Buffers the whole response, so that
 /// a slow client does not block the server.
-fn forward(
-    request: &Request,
-    server: SocketAddr,
-    title: &str,
-    invariant: Option<&str>,
-) -> io::Result<Response> {
+fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Response> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
@@ -100,32 +173,12 @@ fn forward(
     };
     let status =
         StatusCode::from_u16(response.code.unwrap_or_default()).map_err(io::Error::other)?;
-    let mut body = bytes[body_start..].to_vec();
-    if path == "/.status" && status.is_success() {
-        // stateright names a model by its Rust type, which is the same for all of ours.
-        let mut view: serde_json::Value = serde_json::from_slice(&body)?;
-        view["model"] = title.into();
-        body = view.to_string().into();
-    }
-    if let Some(name) = invariant
-        && let Ok(mut view) = serde_json::from_slice(&body)
-    {
-        rename_first_property(&mut view, name);
-        body = view.to_string().into();
+    let mut body = String::from_utf8_lossy(&bytes[body_start..]).into_owned();
+    if status.is_success() {
+        body = page.adapt(path, body)?;
     }
     // stateright sends no content types. Browsers detect those of its files.
     let mut response = Response::new(body.into());
     *response.status_mut() = status;
     Ok(response)
-}
-
-/// `view` is stateright's status or a list of states. A property is `[expectation, name, path]`.
-fn rename_first_property(view: &mut serde_json::Value, name: &str) {
-    if let Some(states) = view.as_array_mut() {
-        for state in states {
-            rename_first_property(state, name);
-        }
-    } else if let Some(label) = view.pointer_mut("/properties/0/1") {
-        *label = name.into();
-    }
 }

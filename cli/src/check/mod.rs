@@ -27,12 +27,6 @@ use crate::progress::Display;
 use crate::report::unwritten;
 use crate::{interrupt, output};
 
-pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
-    let mut request = args.request()?;
-    request.limits.interrupt = Some(interrupt::catch());
-    Ok(run(args, &request)?.0)
-}
-
 /// Does the searches, and shows their progress and their final speed.
 fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
     let is_shown = !args.options.output.quiet;
@@ -65,7 +59,10 @@ fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
 }
 
 /// Runs a check, prints its results and writes its files.
-fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunError> {
+pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
+    let mut request = args.request(&args.options.search)?;
+    request.threads = args.options.threads.map(usize::from);
+    request.limits.interrupt = Some(interrupt::catch());
     let (name, common) = (args.check.name, &args.options);
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
@@ -77,7 +74,7 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
     let mut checks = Vec::new();
-    let results = match search(args, request) {
+    let results = match search(args, &request) {
         Err(error @ CheckError::Contradiction(_)) => {
             let check = Check::new(
                 CheckKind::SelfCheck,
@@ -85,7 +82,7 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
                 Status::Violated,
                 error.to_string(),
             );
-            checks.push(CheckTotal::new(check, common.strict));
+            checks.push(CheckTotal::new(check, request.strict));
             Results {
                 check: name,
                 summary: vec![error.to_string()],
@@ -94,7 +91,7 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
         }
         results => results.map_err(RunError::refused)?,
     };
-    checks.extend(results.checks(common.strict, |trace| {
+    checks.extend(results.checks(request.strict, |trace| {
         counterexample_text(trace, Detail::Story)
     }));
     let view = view(
@@ -114,7 +111,7 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
     checks.extend(in_folder.as_ref().err().map(unwritten));
 
     let mut document = document(&results, Outcome::of(&checks), &view);
-    document.data["strict"] = json!(common.strict);
+    document.data["strict"] = json!(request.strict);
     let code = common.output.report(document, checks);
     if let Some(folder) = &common.out
         && in_folder.is_ok()
@@ -125,7 +122,7 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
         let scenario = saved.ok().flatten().or(in_folder.ok().flatten());
         note_how_to_play(common, &results, scenario.as_deref());
     }
-    Ok((code, results))
+    Ok(code)
 }
 
 /// Writes the files of `--out`. Returns the path of the most important scenario among them.
@@ -156,11 +153,11 @@ fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
         let command = play_command(file);
         output::note(&format!("Watch a counterexample in the browser: {command}"));
     } else if common.save.is_none()
-        && !common.properties.is_empty()
+        && !common.search.properties.is_empty()
         && results.selected_cells().next().is_some_and(can_save)
     {
         output::note(
-            "To watch it in the browser, add --save run.toml, and then: isrlab play run.toml",
+            "\nNext, to watch it in the browser, add --save run.toml, and then: isrlab play run.toml",
         );
     }
 }
@@ -207,10 +204,10 @@ fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     let properties = if common.show == Some(Show::None) {
         Vec::new()
     } else {
-        common.properties.clone()
+        common.search.properties.clone()
     };
     CheckView {
-        full: common.full,
+        verbose: common.output.verbose,
         properties,
         counterexamples,
         counterexample_command,

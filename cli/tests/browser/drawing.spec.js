@@ -88,7 +88,7 @@ testBothBackends("a zombie leader", async (open) => {
   const zombie = {
     failed: { 1: "✗ cut off from controller, fenced" },
     leaders: { "orders-0": 2, "orders-3": 3 },
-    writes: "✗ No writes to 2 of 6 partitions",
+    writes: "✗ Outage in 2 of 6 partitions",
   };
   await expectIncident(page, 50, zombie);
   await expect(link(page, "1 to controller")).toHaveText("✂");
@@ -161,13 +161,16 @@ testBothBackends(
     const [old, fixed] = await page.locator("#drawings > div").all();
     for (const seconds of [2, 4.55, 7]) {
       await seek(page, seconds);
-      expect(await secondsLeft(broker(old, 2), "lag")).toBeCloseTo(10 - seconds, 0);
-      expect(await secondsLeft(broker(fixed, 2), "lag")).toBe(10);
+      expect(await secondsLeft(broker(old, 2), "time to catch up")).toBeCloseTo(10 - seconds, 0);
+      expect(await secondsLeft(broker(fixed, 2), "time to catch up")).toBe(10);
       for (const drawing of [old, fixed])
         await expectSeen(broker(drawing, 2).locator(".note"), /^\d+ behind/);
     }
     await saveScreenshot(page, "7 s");
     await seek(page, 21);
+    await expect(broker(fixed, 2).locator(".replica .timer")).toHaveText(/^10.0 s\s+left$/, {
+      useInnerText: true,
+    });
     await expect(status(old, 2)).toHaveText("! out of sync");
     await expect(status(fixed, 2)).toHaveText("✓ running");
   },
@@ -397,7 +400,7 @@ test("the clients' state is true for rare writes and for acks=1", async ({ serve
   await idle(page);
   await breakBroker(page, 1, "Cut off");
   await expectEvent(page, "Broker 1 still acts as the leader");
-  await expect(broker(page, 1).locator(".note")).toContainText("blocked");
+  await expect(broker(page, 1).locator(".note")).toContainText("outage");
   for (const seconds of [42, 42.5, 45.6]) {
     await seek(page, seconds);
     await expect(writes).toContainText("Producers cannot write");
@@ -454,7 +457,7 @@ test("a story's step shows all its events, and the story ends with its last step
   await button(page, "Next").click({ clickCount: 2 });
   await expect(button(page, "Next")).toBeDisabled();
   await expect(status(page, 1)).toHaveText("✗ cut off from controller, fenced");
-  await expect(broker(page, 1).locator(".note")).toContainText("offline");
+  await expect(broker(page, 1).locator(".note")).toContainText("no leader");
   await expect(node(page, "Controller")).toContainText("✗ cut off");
 });
 
@@ -479,4 +482,14 @@ test("the README's picture", async ({ serverUrl, open }) => {
     writeFileSync(README_PICTURE_TEXT, text);
   }
   expect(text).toBe(readFileSync(README_PICTURE_TEXT, "utf8"));
+});
+
+test("the clients show the age of the oldest write", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await openScenario(page, "availability-zone-lost");
+  // Otherwise these waits would be shown as an outage.
+  await editScenario(page, { "\nduration =": '\noutage.threshold = "60s"\nduration =' });
+  await seek(page, 51.9);
+  // The zone is lost at 30 s.
+  await expect(producers(page)).toContainText("have waited 21.9 s");
 });

@@ -87,7 +87,7 @@ async function tour(page) {
     await seek(page, 60);
     await showTab(page, "Tables");
     await expect(page.locator("#replicas")).toContainText("30 replicas: 0 lead, 30 not in the ISR");
-    await showTab(page, "Story");
+    await showTab(page, "Steps");
   });
 
   await test.step("the story explains why a follower leaves the ISR", async () => {
@@ -333,4 +333,12 @@ test.describe(() => {
     await expect(producers(page)).toContainText("the ISR is smaller than min.insync.replicas");
     await expect(page.locator("#command")).toContainText("mine.toml --profile kafka-3.9");
   });
+});
+
+test("the chart is drawn again for a narrower window", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  const stretch = () => page.locator("#slider img").evaluate((it) => it.width / it.naturalWidth);
+  const before = await stretch();
+  await page.setViewportSize({ width: 500, height: 800 });
+  await expect.poll(stretch).toBeCloseTo(before, 1);
 });

@@ -45,7 +45,7 @@ export async function editScenario(page, replacements) {
   for (const [from, to] of Object.entries(replacements)) text = text.replace(from, to);
   await editor.fill(text);
   await button(page, "Run this text").click();
-  await showTab(page, "Story");
+  await showTab(page, "Steps");
 }
 
 export async function changeSetting(page, key, value) {
@@ -53,7 +53,7 @@ export async function changeSetting(page, key, value) {
   await page.locator("#key").selectOption(key);
   await page.getByLabel("Value of the setting").fill(value);
   await button(page, "Set").click();
-  await showTab(page, "Story");
+  await showTab(page, "Steps");
 }
 
 /**

@@ -31,13 +31,12 @@ async function expectLayout(page, view) {
   expect(unlabeled, `buttons without text in ${view.name}`).toEqual([]);
 }
 
-/** Checks that there are at least `countMin` canvases and that none is blank. */
 /** Checks that there are at least `countMin` figures, and that each is a valid image with no text beyond its edges. */
 async function expectCharts(page, countMin) {
   const clipped = await page.locator("figure img").evaluateAll((images) =>
     images.map((image) => {
       if (!image.naturalWidth) return [image.alt];
-      const bytes = Uint8Array.from(atob(image.src.split(",")[1]), (it) => it.charCodeAt(0));
+      const bytes = Uint8Array.from(atob(image.currentSrc.split(",")[1]), (it) => it.charCodeAt(0));
       const file = new DOMParser().parseFromString(
         new TextDecoder().decode(bytes),
         "image/svg+xml",
@@ -62,22 +61,50 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
     await expectLayout(page, view);
     await expectCharts(page, 2);
     await expect(page.locator(".headline").first()).toContainText(
-      /stays-in-isr is violated as expected/,
+      /\(stays-in-isr\) is violated as expected/,
     );
   }
 });
 
-test("the results table fits a phone", async ({ report, open }) => {
-  const page = await open(report(["replay", SCENARIO]), PHONE);
-  const table = page.locator("#results .scroll").first();
-  expect(await table.evaluate((box) => box.scrollWidth - box.clientWidth)).toBe(0);
+for (const args of [
+  ["replay", SCENARIO],
+  ["check", "isr", "--profile", "pre-4485", "--followers", "1", "--property", "stays-in-isr"],
+]) {
+  test(`the figures and tables of a ${args[0]} fit a phone`, async ({ report, open }) => {
+    const page = await open(report(args), PHONE);
+    const boxes = page.locator("figure, .scroll");
+    const hidden = await boxes.evaluateAll((all) =>
+      all.map((it) => it.scrollWidth - it.clientWidth),
+    );
+    expect(Math.max(...hidden)).toBe(0);
+  });
+}
+
+test("a figure shows the values under the pointer, and has a link", async ({ report, open }) => {
+  const url = report(["replay", SCENARIO]);
+  for (const view of [DESKTOP, PHONE]) {
+    const page = await open(url, view);
+    const image = page.locator("[data-figure=timeline] img");
+    // The labels of the drawing itself give the position of the lane.
+    const position = await image.evaluate((it) => {
+      const [, y] = /<text [^>]*\by="([\d.]+)"[^>]*>broker 1</.exec(
+        atob(it.currentSrc.split(",")[1]),
+      );
+      return { x: it.width / 2, y: ((y - 3) * it.width) / it.naturalWidth };
+    });
+    await image.hover({ position });
+    await expect(page.getByRole("tooltip")).toContainText("broker 1, leader: 0 to");
+    await page.locator("h1").hover();
+    await expect(page.getByRole("tooltip")).toBeHidden();
+    await expect(page.getByRole("link", { name: "timeline.svg" })).toBeVisible();
+  }
 });
 
 for (const [subject, args, selector] of [
   ["mirror lag", ["kafka-14112"], "[data-figure=lag] img"],
   ["share group lag", ["kip-1226"], "[data-figure=lag] img"],
   ["timestamps", ["kafka-3026"], "[data-figure=timestamps] img"],
-  ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "img[alt*='worst of 3']"],
+  ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "img[alt*='of 3 seeds']"],
   ["a failed check", ["kafka-1211", "--require", "committed-is-kept"], ".verdict.bad"],
 ]) {
   test(`the report shows ${subject}`, async ({ report, open }) => {

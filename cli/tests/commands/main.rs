@@ -38,7 +38,7 @@ fn each_command_runs() {
         ("replay small.toml", "3 s of virtual time"),
         (
             "sweep small.toml --vary duration=1s,2s",
-            "pass in every cell",
+            "Columns: duration",
         ),
         ("trace small.toml --to 100ms", "Fetch"),
         ("fuzz small.toml --seeds 2", "2 runs"),

@@ -35,8 +35,8 @@ pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
     let mark = got
         .out
         .split("\n\n")
-        .nth(1)
-        .and_then(|verdict| verdict.chars().next());
+        .filter_map(|paragraph| paragraph.chars().next())
+        .find(|first| "✓!✗?".contains(*first));
     let junit = lab.read("j.xml");
     let all = (
         got.code,

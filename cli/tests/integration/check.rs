@@ -56,15 +56,9 @@ fn the_summary_ends_with_a_command_that_shows_the_counterexample() {
     let (code, out, _) = run(GENERATIONS);
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
     assert_data_eq!(&out, file!["../golden/check-replication.txt"].raw());
-    let out = out.replace("\\\n", "");
-    let last = out.lines().last().expect("a command");
-    let command = last
-        .trim_start_matches("  isrlab check ")
-        .split('#')
-        .next()
-        .unwrap();
+    let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
     assert!(
-        run(command).1.contains("weak-isr violated after"),
+        run(command).1.contains("Counterexample to weak-isr"),
         "{command}"
     );
 }
@@ -105,7 +99,7 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
     let full = run(&format!("{SMALL} kip-101 --show full")).1;
     assert!(
         full.contains("quorum: leader epoch = 0   (was -1)\n")
-            && full.contains("strong-isr violated after"),
+            && full.contains("Counterexample to strong-isr"),
         "{full}"
     );
 }
@@ -128,7 +122,7 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
     assert_eq!(code, ExitCode::Inconclusive as u8);
     for part in [
         "? Incomplete: a search was stopped (max-states)",
-        "2,000 states in 2 models",
+        "stopped early, after 2,000 states",
     ] {
         assert!(out.contains(part), "{part}\n{out}");
     }
@@ -412,7 +406,7 @@ fn a_counterexample_reads_as_a_story() {
     let (code, text, _) = run("share-lag --profile bug-19859 --condition deletion --show steps");
     assert_eq!(code, 1, "{text}");
     assert!(
-        text.contains("the records below offset 2 are deleted"),
+        text.contains("The records below offset 2 are deleted"),
         "{text}"
     );
     let (code, text, _) = run(
@@ -518,7 +512,7 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
             "{out}"
         );
         let (_, command) = out.rsplit_once("isrlab check ").expect("a command");
-        let (_, story, _) = run(&command.replace("\\\n", "").replace("# why", ""));
+        let (_, story, _) = run(command);
         assert!(story.contains("-lag custom, "), "{command}: {story}");
     }
 }
@@ -532,7 +526,7 @@ fn a_secondary_property_is_shown_on_request() {
     };
     assert!(!has_row(""));
     assert_eq!(
-        ["--full", "--require lro-never-back", "--profile flushed"].map(has_row),
+        ["--verbose", "--require lro-never-back", "--profile flushed"].map(has_row),
         [true; 3]
     );
 }

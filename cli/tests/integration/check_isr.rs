@@ -112,7 +112,7 @@ fn an_untested_guarantee_is_not_green() {
                 "isr --profile post-4485 --followers 1 {options} {gate}"
             ));
             assert!(
-                code == expected && out.contains("? not tested") && !out.contains("\n✓"),
+                code == expected && out.contains("? not tested") && !out.contains("\n\n✓"),
                 "{out}"
             );
         }
@@ -140,7 +140,7 @@ fn counterexamples_are_stories() {
 #[test]
 fn bounds_follow_the_lag_time() {
     let out = run(
-        "isr --profile equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property g1-strict",
+        "isr --profile equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property g1-strict --verbose",
     )
     .1;
     assert!(
@@ -168,7 +168,7 @@ fn an_own_rule_mixes_with_a_built_in_one() {
     );
     (Lab::new().run_line(&line).code(0))
         .out_has("✓ 10 s     ✓ 22.5 s")
-        .out_has("For rejoin-wait: Runs have any length, ticks of 2.5 s, only 1 follower");
+        .out_has("For rejoin-wait: Each run has only 1 follower");
 }
 
 #[test]
@@ -297,7 +297,11 @@ fn only_a_rule_that_reads_the_minimum_may_stop_commits_below_it() {
     ] {
         lab.write("mine.toml", format!("high.watermark.waits = '{waits}'"));
         let got = lab.run_line(&line).code(code);
-        assert_eq!(got.out.contains("mine can stop commits forever"), code == 1);
+        assert_eq!(
+            got.out
+                .contains("Under mine, the leader can stop commits forever"),
+            code == 1
+        );
     }
 }
 
@@ -308,8 +312,8 @@ fn a_version_has_its_own_rule_and_lag_time() {
         format!("{PATIENT} {ESTABLISHED} --followers 1 --profile kafka-2.0.1 --profile kafka-4.4");
     (lab.run_line(&line).code(0))
         .out_has("epoch-start")
-        .out_has("For kafka-2.0.1: The lag time is 10 s.")
-        .out_has("For kafka-4.4: The lag time is 30 s.");
+        .out_has("For kafka-2.0.1: A follower may stay behind for 10 s")
+        .out_has("For kafka-4.4: A follower may stay behind for 30 s");
     lab.write("soon.toml", "[[invariant]]\nname = 'leaves-soon'\npremise = 'in_isr && lag > 0 && since_caught_up > 5s'\n\
          condition = '!in_isr'\nwithin = '20s'");
     for (options, code, failed) in [
@@ -384,4 +388,43 @@ fn a_search_that_cannot_test_commits_does_not_pass_them() {
         ))
         .code(code);
     }
+}
+
+#[test]
+fn a_rule_can_keep_a_majority_when_all_followers_fall_behind_together() {
+    let lab = Lab::new();
+    lab.write(
+        "two.toml",
+        "[[invariant]]\nname = 'two'\ncondition = 'isr_size >= 2'",
+    );
+    let options = "--rule mine.toml --profile mine --invariants two.toml --allow all --require two";
+    for (leaves, code) in [("base && isr_size - 1 > replicas / 2", 0), ("base", 1)] {
+        lab.write(
+            "mine.toml",
+            format!("base = 'pre-4485'\nleaves = '{leaves}'"),
+        );
+        lab.run_line(&format!(
+            "isrlab replay kafka-4485 --duration 31s --no-files {options}"
+        ))
+        .code(code);
+    }
+}
+
+#[test]
+fn a_named_property_that_holds_does_not_hide_another_failure() {
+    Lab::new()
+        .run_line("isrlab check isr --followers 1 --profile proposed-4485 --property stays-in-isr")
+        .code(1)
+        .out_has("✗ The check fails because of rejoins-isr.")
+        .out_has("the property stays-in-isr holds");
+}
+
+#[test]
+fn a_rule_that_removes_just_one_healthy_follower_fails() {
+    let lab = Lab::new();
+    lab.write(
+        "two.toml",
+        "base = 'post-4485'\nleaves = 'base || isr_size > 2'",
+    );
+    lab.run_line("isrlab check isr --rule two.toml --start established --behaviour diligent --allow all --require stays-in-isr").code(1);
 }

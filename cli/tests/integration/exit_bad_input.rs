@@ -92,7 +92,7 @@ fn durations() {
             "99999999999999999999s",
             "which is longer than the longest duration",
         ),
-        ("0.1ns", "not a whole number of nanoseconds"),
+        ("0.1ns", "shorter than a nanosecond"),
         ("10s\"\nx=\"", "unknown unit"),
         ("１０s", "plain decimal number"),
     ] {
@@ -359,7 +359,7 @@ fn what_a_scenario_would_sweep_is_checked_with_it() {
     let map = lab.run(&["show", "flapping-map"]).code(0).out;
     lab.write("map.toml", &map);
     lab.run(&["validate", "map.toml", "flapping-map"]).code(0);
-    lab.write("map.toml", map.replace("median=25ms,", "median=fast,"));
+    lab.write("map.toml", map.replace("median=1.75ms,", "median=fast,"));
     refused(
         &lab,
         &["validate", "map.toml"],

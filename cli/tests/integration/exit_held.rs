@@ -6,13 +6,14 @@ use crate::common::*;
 fn a_library_scenario_holds_and_writes_its_folder() {
     let lab = Lab::new();
     let got = lab.run(&["replay", "kafka-4485-stall"]).code(0).err_is("");
-    let got = got.out_has("stays-in-isr is violated as expected under pre-4485");
+    let got = got.out_has("(stays-in-isr) is violated as expected under pre-4485");
     got.out_has("Files in isrlab-out/kafka-4485-stall");
     let wanted = [
         "checks.csv",
         "events.csv",
         "incidents.csv",
         "isr_changes.csv",
+        "latency.csv",
         "manifest.json",
         "overview.csv",
         "overview.svg",

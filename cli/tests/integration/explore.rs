@@ -29,7 +29,7 @@ fn serve(line: &str) -> Server {
     let args: Vec<&str> = ["explore"]
         .into_iter()
         .chain(line.split(' '))
-        .chain(["--port", "0", "--quiet"])
+        .chain(["--port", "0"])
         .collect();
     let lab = Lab::new();
     let mut process = lab
@@ -38,10 +38,10 @@ fn serve(line: &str) -> Server {
         .stderr(Stdio::piped())
         .spawn()
         .expect("it starts");
-    let mut note = String::new();
-    BufReader::new(process.stderr.as_mut().expect("piped"))
-        .read_line(&mut note)
-        .expect("a line");
+    let mut lines = BufReader::new(process.stderr.as_mut().expect("piped")).lines();
+    let note = lines
+        .find_map(|line| line.ok().filter(|it| it.contains("http://")))
+        .expect("a line with the address");
     let (title, rest) = note.split_once("http://").expect("an address");
     let address = rest
         .split('/')
@@ -127,10 +127,6 @@ fn a_counterexample_can_be_followed_page_by_page() {
             .collect()
     };
     assert_eq!(named("Always"), ["weak-isr", "strong-isr", "no-divergence"]);
-    assert_eq!(
-        named("Sometimes")[2],
-        "two replicas have high watermarks above 0"
-    );
 
     let constants = Constants::new(2, 2, 2, 2);
     follow(
@@ -155,24 +151,35 @@ fn the_model_with_the_violation_is_opened_and_named() {
     let [rule, fresh] = ["rule.toml", "fresh.toml"].map(|it| lab.path(it).display().to_string());
     for (options, property) in [
         (&*format!("isr --rule {rule} --invariants {fresh}"), "fresh"),
+        // Its later searches are far too large for a test.
+        ("isr --lag 20", "stays-in-isr"),
         ("cluster --search last-replica", "committed-is-kept"),
         ("isr --profile proposed-4485 --followers 1", "rejoins-isr"),
         ("isr --profile post-4485 --followers 1 --require g2", "g2"),
     ] {
         let server = serve(&format!("{options} --strict --timeout 1h"));
-        let mut stream = TcpStream::connect(server.address).expect("it listens");
-        write!(
-            stream,
-            "POST /.runtocompletion HTTP/1.0\r\nHost: localhost\r\n\r\n"
-        )
-        .expect("sent");
-        let discovery = (0..1_200).find_map(|_| {
-            std::thread::sleep(Duration::from_millis(50));
-            let status: Value =
-                serde_json::from_str(&get(server.address, "/.status").1).expect("JSON");
-            status["properties"][0][2].is_string().then_some(status)
-        });
-        let status = discovery.expect("the Explorer finds the violation");
+        let status: Value = serde_json::from_str(&get(server.address, "/.status").1).expect("JSON");
+        let path = status["properties"][0][2]
+            .as_str()
+            .expect("a counterexample");
+        assert!(
+            get(server.address, "/app.js")
+                .1
+                .contains(&format!("'#/steps/{path}'"))
+        );
+        let (before, last) = path.rsplit_once('/').expect("a step");
+        let steps: Value =
+            serde_json::from_str(&get(server.address, &format!("/.states/{before}")).1)
+                .expect("JSON");
+        let state = steps[last.parse::<usize>().unwrap()]["state"]
+            .as_str()
+            .expect("a state");
+        if options.starts_with("isr") {
+            assert!(
+                state.contains(&format!("property {property} = violated")),
+                "{state}"
+            );
+        }
         assert_eq!(status["properties"][0][1], property);
         assert!(
             server

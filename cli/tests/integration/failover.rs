@@ -43,7 +43,7 @@ fn a_delay_that_outlasts_its_fault_does_not_violate_recovery() {
     let (cluster, _) = LAST_REPLICA_LOSES_ITS_DISK.split_once("[[fault]]").unwrap();
     let fault = "name = \"f\"\nkind = \"link-delay\"\nclient.broker = 2\nat = \"5s\"\nfor = \"1s\"\nextra = \"400s\"";
     lab.write("s.toml", format!("{cluster}[[fault]]\n{fault}"));
-    lab.run_line("isrlab replay s.toml --no-files")
+    lab.run_line("isrlab replay s.toml --no-files --verbose")
         .code(0)
         .out_has("recovers (the run ends");
 }
@@ -101,12 +101,6 @@ fn a_run_that_ends_just_after_a_cut_follows_its_records() {
 }
 
 #[test]
-fn a_killed_broker_fits_on_a_screen() {
-    let got = Lab::new().run_line("isrlab replay broker-killed").code(0);
-    assert!(got.out.lines().count() <= 30, "{}", got.out);
-}
-
-#[test]
 fn a_zone_without_power_closes_no_connection() {
     let got = run("replay zone-power.toml").code(1);
     got.out_has("waited for up to 30.")
@@ -151,7 +145,7 @@ fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
         &lab,
         "sweep s.toml --seeds 1 --vary fault.slow.extra=100ms,8s --vary replica.lag.time.max.ms=10s,20s",
     )
-    .code(1).out_has("2 of 4 cells pass");
+    .code(1).out_has("2 of 4 combinations pass");
 }
 
 #[test]

@@ -104,7 +104,7 @@ fn a_violation_names_the_formula_and_the_guarantee() {
 fn the_report_of_a_wrong_formula_omits_the_cluster() {
     let got = Lab::new().run(&["replay", "kafka-14112", "--rule", "end_offset - lro"]);
     let out = got.code(1).out_has("stays at 1").out;
-    assert!(!out.contains("UnderMinIsr"), "{out}");
+    assert!(!out.contains("appended"), "{out}");
     assert_eq!(out.matches("repeat it:").count(), 1, "{out}");
 }
 

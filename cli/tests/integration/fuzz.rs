@@ -41,7 +41,11 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
         .out_has("high-watermark-within-isr");
     assert!(!got.out.contains("--allow"), "{}", got.shown());
     let search = "isrlab fuzz --seeds 24 --set defects=KAFKA-13173 --no-shrink --out g";
-    let got = lab.run_line(search).code(1).out_has("--allow KAFKA-13173");
+    let got = lab
+        .run_line(search)
+        .code(1)
+        .out_has("Why it fails: When the sessions")
+        .out_has("--allow KAFKA-13173");
     let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
     let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
     lab.run_line(&format!("{search} {hint} --allow KAFKA-1211 --force"))
@@ -76,7 +80,7 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
 #[test]
 fn a_budget_ends_normally_and_names_its_seeds() {
     let lab = lab_with("[fuzz]\nkinds = \"pause\"\n");
-    lab.run_line("isrlab fuzz c.toml --budget 100ms --seed 3")
+    lab.run_line("isrlab fuzz c.toml --budget 100ms --seed 3 --verbose")
         .code(0)
         .out_has("isrlab fuzz c.toml --profile kafka-4.4 --seed 3 --seeds ");
 }
@@ -100,7 +104,7 @@ fn an_allowed_loss_fails_only_with_strict() {
         .out_has("--allow acks=1");
     lab.run_line(&format!("{search} --strict --allow acks=1 --force"))
         .code(0)
-        .out_has("! is allowed by name.");
+        .out_has("You allowed the findings marked !.");
 }
 
 #[test]
@@ -119,7 +123,7 @@ fn a_failure_that_needs_the_full_load_is_found() {
     assert!(checks.contains(",thin runs,"), "{}", got.shown());
     let junit = lab.read("j.xml");
     assert!(
-        !junit.contains("thin runs") && !junit.contains("runs as written"),
+        !junit.contains("thin runs") && !junit.contains("runs at full load"),
         "{junit}"
     );
     assert!(!checks.contains("with a finding"), "{checks}");
@@ -145,8 +149,9 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
         lab_with("[[expect]]\nthat = \"the ISR never shrinks\"\nholds = \"isr_shrinks == 0\"\n");
     let search =
         "isrlab fuzz c.toml --seeds 2 --set fuzz.kinds=shutdown --set fuzz.faults.max=3 --out f";
-    lab.run_line(search)
+    lab.run_line(&format!("{search} --verbose"))
         .code(1)
+        .out_has("✗ The expectation \"the ISR never shrinks\" fails in ")
         .out_has("--allow 'the ISR never shrinks'")
         .out_has("isrlab replay f/expectation.found.toml");
     assert_eq!(
@@ -154,7 +159,12 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
         1
     );
     lab.run_line("isrlab replay f/expectation.toml").code(1);
-    assert!(lab.read("f/report.html").contains("expectation.toml"));
+    // The page tells the minimised example, not the one that was drawn.
+    let page = lab.read("f/report.html");
+    assert!(page.contains("href=\"expectation.toml\""));
+    let told = lab.read("f/expectation.story.md");
+    let first_step = told.lines().find(|line| line.starts_with("At ")).unwrap();
+    assert!(page.contains(&format!("<li>{first_step}")), "{first_step}");
     lab.run_line(&format!("{search} -q"))
         .code(1)
         .out_has("expectation.toml");
@@ -183,11 +193,13 @@ fn a_run_with_two_findings_is_saved_once() {
     let mut files = lab.names("f");
     files.retain(|name| name.ends_with(".found.toml"));
     assert_eq!(files.len(), 1, "{files:?}");
-    let rows = got
-        .out
-        .lines()
-        .filter(|line| line.contains('✗') && line.contains(&files[0]));
-    assert_eq!(rows.count(), 2, "{}", got.shown());
+    let example = format!("Example: {}", files[0]);
+    assert_eq!(got.out.matches(&example).count(), 2, "{}", got.shown());
+    // Each finding has its own steps.
+    let page = lab.read("f/report.html");
+    for ending in ["<li>The expectation &quot;no shrink", "<li>So &quot;"] {
+        assert_eq!(page.matches(ending).count(), 1, "{ending}");
+    }
 }
 
 #[test]

@@ -65,7 +65,10 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
 #[test]
 fn an_untested_invariant_fails_only_with_strict() {
     for (keys, message) in [
-        ("premise = 'faults > 1'", "its premise never held"),
+        (
+            "premise = 'faults > 1'",
+            "the situation that it describes never occurred",
+        ),
         ("within = '1m'", "was not tested"),
     ] {
         let lab = lab_with(&[
@@ -103,8 +106,8 @@ fn a_sweep_checks_invariants_in_each_cell() {
     let got = lab
         .run_line(sweep)
         .code(1)
-        .out_has("full is violated in 1 cell")
-        .out_has("1 of 2 cells pass")
+        .out_has("full is violated in 1 combination")
+        .out_has("1 of 2 combinations pass")
         .out_has("follower 3");
     lab.run_line(trace_command(&got)).code(0);
 }

@@ -180,7 +180,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let line = "isrlab check isr --profile pre-4485 --followers 1 --quiet --save saved.toml";
     lab.run_line(line).code(1).err_is("");
     let replay = || lab.run_line("isrlab replay saved.toml --no-files --format json");
-    let got = replay().code(1).out_has("the ISR check removes broker 2");
+    let got = replay().code(1).out_has("the leader removes broker 2");
     let finding = serde_json::json!({"kind": "guarantee", "property": "stays-in-isr", "cause": "KAFKA-4485", "outcome": "failed"});
     assert_eq!(got.json()["findings"], serde_json::json!([finding]));
     lab.write(

@@ -101,6 +101,7 @@ fn replay() {
             "version",
             "verdict",
             "remarks",
+            "text",
             "findings",
             "scenario",
             "outcome",
@@ -114,6 +115,7 @@ fn replay() {
             "event_limit_reached_ns",
         ],
     );
+    assert_eq!(json["text"], lab.run(&["replay", "kafka-4485-stall"]).out);
     let cell = &json["cells"][0];
     has_fields(
         cell,

@@ -87,7 +87,7 @@ fn a_short_peak_of_a_backlog_counts() {
 
 #[test]
 fn the_backlog_is_that_of_all_twelve_partitions() {
-    let (lab, command) = (lab(), "replay twelve-partitions.toml --strict");
+    let (lab, command) = (lab(), "replay twelve-partitions.toml --strict --verbose");
     run_in(&lab, &format!("{command} --out run")).code(1);
     // Four members process at most 80 of 14,400 records per second, for 120 s.
     assert!(metric("twelve-partitions.toml", "share_backlog_last") >= 4_800.0);
@@ -103,7 +103,7 @@ fn the_backlog_is_that_of_all_twelve_partitions() {
     ))
     .out;
     let table = out.split_once("workers total").unwrap().1;
-    let ends = table.split("gone at about ").skip(1);
+    let ends = table.split("catches up at ~").skip(1);
     let ends: Vec<f64> = ends
         .map(|it| it.split(' ').next().unwrap().parse().unwrap())
         .collect();

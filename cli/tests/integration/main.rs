@@ -10,6 +10,7 @@ mod clients;
 mod command;
 mod common;
 mod counterexample;
+mod default_output;
 mod exit_bad_input;
 mod exit_held;
 mod exit_violated;

@@ -99,7 +99,7 @@ fn writable_is_false_exactly_during_an_outage() {
 #[test]
 fn an_invariant_is_not_tested_if_its_premise_is_shorter_than_its_limit() {
     let scenario = text("short-premise");
-    replay(&scenario, "").code(3).out_has("never lasted");
+    replay(&scenario, "").code(3).out_has("never applied");
     for (premise, code) in [
         ("time > 40s && time < 44s", 3),
         ("time > 40s && time < 46s", 1),
@@ -212,7 +212,7 @@ fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
     }
     replay(&text("missed-latency"), "")
         .code(3)
-        .out_has("the load missed");
+        .out_has("no record was sent to it");
 }
 
 #[test]

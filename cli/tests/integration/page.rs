@@ -100,7 +100,8 @@ fn excerpt(output: &str, shown: &str) -> String {
         let words = BTreeSet::from_iter(wanted.split_whitespace());
         let distance = |paragraph: &&str| {
             let other = BTreeSet::from_iter(paragraph.split_whitespace());
-            words.symmetric_difference(&other).count()
+            // A fraction, in thousandths. A plain count would favour any short paragraph.
+            1_000 * words.symmetric_difference(&other).count() / words.union(&other).count().max(1)
         };
         output
             .trim_end()

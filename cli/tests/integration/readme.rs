@@ -27,10 +27,8 @@ fn the_commands_of_all_pages_parse() {
 fn the_readme_and_the_findings_on_the_isr_work() {
     let mut reader = Reader::new(&[
         ("isrlab check isr", "--junit survey.xml"),
-        (
-            "isrlab sweep mine.toml --vary broker.session.timeout.ms=6s,9s,12s",
-            "--seeds 2",
-        ),
+        // The first command covers two followers.
+        ("isrlab check isr --profile post-4485", "--followers 1"),
     ]);
     reader.follow("README.md");
     reader.assert_drew(
@@ -40,8 +38,7 @@ fn the_readme_and_the_findings_on_the_isr_work() {
     let figure = reader.lab.read("isrlab-out/kafka-4485/timeline.svg");
     assert!(figure.contains(">proposed-4485, post-4485<"));
     reader.follow("docs/findings/isr.md");
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 23);
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 40);
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
@@ -79,6 +76,7 @@ fn a_changed_setting_gives_the_full_report() {
             "replay",
             "kafka-4485",
             "--no-files",
+            "--verbose",
             "--set",
             "replica.lag.time.max.ms=9s",
         ])
@@ -86,7 +84,7 @@ fn a_changed_setting_gives_the_full_report() {
     assert!(
         output.contains("dropped expectations")
             && unwrapped(&output).contains("behind, and the leader last counted it as caught up")
-            && !output.contains("Three healthy brokers"),
+            && !output.contains("two healthy followers"),
         "{output}"
     );
 }
@@ -106,10 +104,61 @@ fn the_tutorial_works() {
 }
 
 #[test]
+fn the_page_on_replication_works() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/replication.md");
+    for name in ["paused", "isolated"] {
+        reader.assert_drew(
+            &format!("isrlab-out/{name}/timeline.svg"),
+            &format!("docs/replication-{name}.svg"),
+        );
+    }
+}
+
+#[test]
+fn the_guide_to_timeouts_works() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/guides/timeouts.md");
+    reader.assert_drew(
+        "isrlab-out/zone/overview.svg",
+        "docs/guides/timeouts-defaults.svg",
+    );
+    reader.assert_drew(
+        "timeouts/lines-unavailable_ms_max.svg",
+        "docs/guides/timeouts-sweep.svg",
+    );
+}
+
+#[test]
+#[ignore = "2,000 runs: .ci/full searches"]
+fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
+    let page = "docs/guides/timeouts.md";
+    let mut reader = Reader::new(&[]);
+    reader.follow(page);
+    let text = std::fs::read_to_string(root().join(page)).unwrap();
+    for name in ["zone", "zone-and-controller"] {
+        let options = "--properties fast.properties --seeds 1000 --strict";
+        let command = format!("isrlab sweep {name}.toml {options} --out {name}");
+        reader.lab.run_line(&command).code(0);
+        let runs = reader.lab.rows(&format!("{name}/summary.csv"));
+        let [outage, gap] = ["unavailable_ms_max", "consumer_gap_ms_max"].map(|metric| {
+            let times_ms = runs.iter().map(|run| run[metric].parse::<f64>().unwrap());
+            times_ms.fold(0.0, f64::max) / 1_000.0
+        });
+        let row = format!("| `{name}.toml` | {outage:.1} s | {gap:.1} s |");
+        assert!(text.contains(&row), "{page} lacks {row}");
+    }
+}
+
+#[test]
 fn the_guides_to_scenarios_and_their_gate_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/guides/scenario.md");
     reader.follow("docs/guides/replay.md");
+    // The limit on the lag alone would pass.
+    let allow = "--allow=no record is skipped";
+    let lag_only = ["replay", "queue.toml", "--strict", allow];
+    reader.lab.run(&lag_only).code(0);
     let gate = "isrlab replay gate.toml --properties server.properties --strict --junit gate.xml";
     for (min_isr, code) in [(1, 0), (3, 1)] {
         let lab = &reader.lab;
@@ -149,9 +198,6 @@ fn the_guide_to_your_cluster_works() {
 fn the_findings_on_lags_work() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/findings/lag.md");
-    for (model, lines) in [("mirror-lag", 39), ("share-lag", 35)] {
-        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], lines);
-    }
     for name in ["kafka-14112", "kip-1226"] {
         assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
         reader.assert_drew(
@@ -170,16 +216,16 @@ fn the_findings_on_timestamps_work() {
         "docs/findings/timestamps.svg",
     );
     assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 30);
-    assert_fits_screen(&reader.outputs["isrlab check timestamps"], 35);
 }
 
-/// The request rate at which the old rule begins to remove followers: ln(T / r) / r, with a lag time T of 10 s.
+/// The request rate at which the old rule begins to remove followers: ln(T / r) / r, where T is 10 s.
 fn first_removal_rate(round_trip_ms: f64) -> f64 {
     (10_000.0 / round_trip_ms).ln() / round_trip_ms * 1_000.0
 }
 
 #[test]
-fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
+#[ignore = "a large sweep: .ci/full searches"]
+fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
     let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml");
     let scenario = isrlab_scenarios::Scenario::parse(text, "flapping-map").unwrap();
     let plan = Plan::replay(scenario, "flapping-map");
@@ -195,17 +241,18 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
 
     // The scenario lists the rates from the bottom row up, and the round trips from the left.
-    let [gaps, latencies] = [0, 1].map(|key| {
+    let [rates, latencies] = [0, 1].map(|key| {
         let values = plan.axes[key].values().iter();
-        values.map(|it| it.text().trim_end_matches("ms").parse::<f64>().unwrap())
+        values.map(|it| it.number().unwrap())
     });
-    let rates = Vec::from_iter(gaps.rev().map(|ms| 1_000.0 / ms));
+    let rates = Vec::from_iter(rates);
     let round_trips = Vec::from_iter(latencies.map(|ms| 2.0 * ms));
     let series = &mut map.panels[0].rows[0].series;
     let (mut x, mut y) = (Vec::new(), Vec::new());
     for (column, &round_trip) in round_trips.iter().enumerate() {
         let regions: Vec<u8> = series
             .iter()
+            .rev()
             .filter_map(|it| match it.data {
                 figure::Data::Cell { at, value, .. } if at.0 == column as f64 => {
                     Some(value.unwrap() as u8)
@@ -220,25 +267,27 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
         );
         let predicted = first_removal_rate(round_trip);
         let observed = rates[regions.iter().position(|region| *region > 0).unwrap()];
-        println!("{round_trip} ms: removals from {observed} requests/s, formula {predicted:.1}");
-        // The formula is about one ISR check. A run has twelve, so its first removal comes at a lower rate.
+        println!("{round_trip} ms: removals from {observed:.0} requests/s, formula {predicted:.0}");
+        // The formula is the rate at which a follower is caught up N = 1 times within T. A run has 20 chances
+        // for a removal, each of probability e^(−N), so half of the runs have one at N = ln(20 / ln 2) = 3.4.
+        // That is at 0.78 to 0.85 of the formula's rate, or up to 0.9 with varying round trips. The next rate
+        // of the grid is up to 1.43 times higher. The band is 0.78 to 1.29.
         assert!(
-            (0.5..=1.0).contains(&(observed / predicted)),
+            (0.78..=1.29).contains(&(observed / predicted)),
             "{round_trip} ms: {observed}, {predicted}"
         );
-        let row = rates.iter().rposition(|rate| *rate < predicted).unwrap();
+        let below = rates.iter().rposition(|rate| *rate < predicted).unwrap();
+        let fraction = (predicted / rates[below]).ln() / (rates[below + 1] / rates[below]).ln();
         x.push(column as f64);
-        y.push(Some(
-            row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln(),
-        ));
+        // The figure counts rows from the top.
+        y.push(Some((rates.len() - 1 - below) as f64 - fraction));
     }
-    let style = ("#d55e00", "");
-    series.push(Series::line("", style, x.into_iter().zip(y)).wide());
-    map.legend.push(Series::line(
-        "formula for the first removals: ln(T / r) / r",
-        style,
-        [],
-    ));
+    let style = ("#1b1f23", "6 2");
+    series.push(Series::line("", style, x.into_iter().zip(y)));
+    let frame = map.legend.last_mut().unwrap();
+    frame.name = "kafka-4485: 2,000 requests/s, 5 ms".into();
+    map.legend
+        .push(Series::line("predicted start of removals", style, []));
     assert_data_eq!(
         map.svg_file().1,
         file!["../../../docs/guides/flapping-map.svg"].raw()

@@ -21,6 +21,11 @@ fn the_report_works_offline() {
         assert!(!page.contains(tag), "the page has {tag}");
     }
     assert!(page.contains("default-src 'none'"));
+    for name in lab.names("out") {
+        if name.ends_with(".csv") || name.ends_with(".svg") {
+            assert!(page.contains(&format!("href=\"{name}\"")), "{name}");
+        }
+    }
 }
 
 #[test]
@@ -167,9 +172,14 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
     .code(1);
     let page = lab.read("out/report.html");
     assert!(page.contains("data-kind=\"sweep\"") && page.contains("few records"));
+    let runs = lab.rows("out/summary.csv");
+    let most = runs
+        .iter()
+        .max_by_key(|it| it["records_appended"].parse::<u64>().unwrap());
+    let seed = &most.unwrap()["seed"];
     let command = |bytes| {
         format!(
-            "isrlab replay small.toml --profile post-4485 --set producer.p.record.bytes={bytes} --seed 1"
+            "isrlab replay small.toml --profile post-4485 --set producer.p.record.bytes={bytes} --seed {seed}"
         )
     };
     assert!(page.contains(&command(100)));
@@ -238,7 +248,7 @@ fn only_runs_that_rest_on_an_unvalidated_part_say_so() {
         ("replay slow.toml --set producer.p.acks=all", None),
         (
             "replay p.toml --set broker.session.timeout.ms=40s --set replica.lag.time.max.ms=10s",
-            Some("the ISR check of a waking leader"),
+            Some("the followers that a leader removes after its pause"),
         ),
         (
             "replay wide.toml --duration 25s",
@@ -280,7 +290,7 @@ fn reports_name_the_real_cause() {
         ("4.4", "3s", "", "rate = '1/s', record.bytes = '2MB', acks = 'all'", "", "4 RecordTooLargeException"),
         ("4.4", "3s", "", "rate = '1/s', acks = 'all'", "broker = [{ id = 2, clock.offset = '8d' }]", "8 days ahead on broker 2"),
         ("4.4", "301s", "", "rate = '1/s', acks = 'all'", "expect = [{ that = 'kept', holds = 'timestamp_records_deleted_early == 0' }]", "1 expectation and"),
-        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "consumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "consumers skipped records: 400"),
+        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "consumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "Consumers skipped records: 400"),
         ("4.4", "70s", "", "rate = '1/s', acks = 'all'", "fault = [{ name = 'f', kind = 'shutdown', broker = 1, at = '1s' }, { name = 'g', kind = 'pause', broker = 1, at = '1.1s', for = '65s' }]", "controlled shutdown took more than a minute"),
         ("4.4", "50s", "", "rate = '500/s', acks = 1", "settings.leader.imbalance.check.interval.seconds = 20\nfault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s', 'restart.after' = '12s' }]", "records lost in a handover"),
     ];
@@ -293,7 +303,7 @@ fn reports_name_the_real_cause() {
         lab.write("s.toml", text);
         run_in(
             &lab,
-            &format!("replay s.toml --profile kafka-{version} --no-files"),
+            &format!("replay s.toml --profile kafka-{version} --no-files --verbose"),
         )
         .out_has(wanted);
     }

@@ -415,7 +415,7 @@ fn a_scenario_names_a_reassignment_plan() {
         ("5s", "for 2 partitions and finished at"),
         (
             "1050ms --set link.follower.latency=1h",
-            "move had completed 0 of 2 partitions",
+            "\"move\" had completed 0 of 2 partitions",
         ),
     ] {
         lab.run_line(&format!(

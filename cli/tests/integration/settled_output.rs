@@ -40,9 +40,9 @@ fn an_outage_without_an_end_is_marked() {
     for (duration, count) in [("35s", 1), ("200s", 0)] {
         let got = run_in(
             &lab(),
-            &format!("replay {CASE} --duration {duration} --no-files"),
+            &format!("replay {CASE} --duration {duration} --no-files --verbose"),
         );
-        for text in ["from 30 s, not ended", "Gauges and ISR counts stop"] {
+        for text in ["from 30 s, not ended", "had not come to rest"] {
             assert_eq!(got.out.matches(text).count(), count, "{}", got.shown());
         }
     }
@@ -112,11 +112,9 @@ fn a_zombie_leader_tries_to_change_its_isr_and_fails() {
 }
 
 #[test]
-fn both_rules_keep_the_followers_at_the_base_point_of_the_flapping_map() {
-    for profile in ["pre-4485", "post-4485"] {
-        let all = metrics(&format!(
-            "flapping-map --profile {profile} --set timer.phases=fixed"
-        ));
-        assert_eq!(all["isr_shrinks"]["max"], 0.0, "{profile}");
-    }
+fn the_marked_point_of_the_flapping_map_is_kafka_4485() {
+    let [map, ticket] = ["flapping-map", "kafka-4485"]
+        .map(|name| metrics(&format!("{name} --profile pre-4485 --duration 60s")));
+    assert!(map["isr_flaps"]["max"].as_f64() > Some(0.0));
+    assert_eq!(map, ticket);
 }

@@ -36,7 +36,7 @@ fn an_operation_takes_no_new_step() {
     let replay = "replay unfinished-roll.toml";
     run(&format!("{replay} --strict"))
         .code(3)
-        .out_has("the operation \"f1\" did not finish");
+        .out_has("the steps of \"f1\" did not finish");
     run(replay).code(0).out_has(CUT_SHORT);
     run(&format!("{replay} --strict --duration 400s")).code(1);
 }
@@ -216,7 +216,7 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 fn a_cell_that_is_cut_short_does_not_pass() {
     run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
         .code(0)
-        .out_has("1 of 2 cells pass");
+        .out_has("1 of 2 combinations pass");
 }
 
 #[test]

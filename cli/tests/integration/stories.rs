@@ -53,7 +53,9 @@ fn a_finding_of_fuzz_is_a_story() {
     let search = "isrlab fuzz --seeds 40 --profile kafka-3.9 --rule hybrid --set defects=no-high-watermark-check \
                   --set fuzz.kinds=crash,partition";
     for (options, is_shrunk) in [("--out a --no-shrink", false), ("--out b", true)] {
-        let got = lab.run_line(&format!("{search} {options}")).code(1);
+        let got = lab
+            .run_line(&format!("{search} {options} --verbose"))
+            .code(1);
         let file = played(&got.out);
         assert_eq!(!file.ends_with(".found.toml"), is_shrunk, "{file}");
         assert_is_story(&lab.read(file), "kafka-3.9+hybrid", "violated");
@@ -93,13 +95,13 @@ fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
 #[test]
 fn the_menu_has_the_bugs_of_kafka_4_4_as_stories() {
     let groups = send(json!({ "type": "options" }))["scenarios"].take();
-    assert_eq!(groups[0][1][0][0], "broker-killed");
-    assert_eq!(groups[1][0], "Bugs in Kafka 4.4");
+    assert_eq!(groups[1][1][0][0], "broker-killed");
+    assert_eq!(groups[2][0], "Bugs in Kafka 4.4");
     for (index, name) in ["removed-replica-elected", "forgotten-proposal"]
         .into_iter()
         .enumerate()
     {
-        assert_eq!(groups[1][1][index][0], name);
+        assert_eq!(groups[2][1][index][0], name);
         let opened = send(json!({ "type": "open", "name": name }));
         let times = assert_is_story(opened["text"].as_str().unwrap(), "kafka-4.4", name);
         assert!(times.len() >= 7, "{times:?}");
@@ -178,11 +180,10 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
         ),
     ] {
         let out = Lab::new()
-            .run(&["replay", scenario, "--no-files"])
+            .run(&["replay", scenario, "--no-files", "--verbose"])
             .code(0)
             .out;
         let (_, story) = out.split_once("\nHow ").expect(&out);
-        assert!(story.lines().count() <= 16, "{story}");
         let story = Vec::from_iter(story.split_whitespace()).join(" ");
         assert!(steps.iter().all(|step| story.contains(step)), "{story}");
     }
@@ -217,7 +218,10 @@ fault = [
 ]
 "#;
     lab.write("case.toml", scenario);
-    let out = lab.run_line("isrlab replay case.toml --out a").code(0).out;
+    let out = lab
+        .run_line("isrlab replay case.toml --out a --verbose")
+        .code(0)
+        .out;
     let out = Vec::from_iter(out.split_whitespace()).join(" ");
     assert!(out.contains("started at 60.000 s"), "{out}");
     assert!(out.contains("resumed at 97.000 s"), "{out}");

@@ -48,7 +48,7 @@ fn the_command_line_is_checked() {
 fn the_result_is_one_json_document() {
     let lab = Lab::new();
     let got = lab
-        .run_line("isrlab sweep flapping-map --duration 20s --vary link.follower.latency.median=25ms..400ms/4/log --seeds 5 --format json")
+        .run_line("isrlab sweep flapping-map --set producer.p.arrivals.rate=20/s --duration 20s --vary link.follower.latency.median=25ms..400ms/4/log --seeds 5 --format json")
         .code(0)
         .json();
     assert_eq!([&got["runs_finished"], &got["exit_code"]], [40, 0]);

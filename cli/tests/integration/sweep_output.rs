@@ -8,7 +8,8 @@ fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
     let lab = Lab::new();
     let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches";
     let got = lab.run_line(command).code(0).out_has("records were lost");
-    got.out_has("with loss in every cell").out_has("fetches");
+    got.out_has("with loss in every combination")
+        .out_has("fetches");
     let json = lab
         .run_line(&format!("{command} --format json"))
         .code(0)
@@ -62,7 +63,7 @@ fn a_single_pause_is_not_called_flapping() {
     lab.run_line("isrlab sweep s.toml --seeds 1 --vary fault.gc.for=20s,25s")
         .code(0)
         .out_has("left the ISR and came back")
-        .out_has("2 of 2 cells pass");
+        .out_has("2 of 2 combinations pass");
 }
 
 const ONE_PAUSE: &str = r#"
@@ -90,7 +91,7 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
     let lab = Lab::new();
     lab.write("s.toml", text);
     let got = lab.run_line(
-        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1",
+        "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1 --verbose",
     );
     let table = "(isr_shrinks): profile 8 s 20 s kafka-2.4 1 1 kafka-4.4 0 1";
     assert!(
@@ -118,7 +119,7 @@ fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
         &format!("sweep zone-cut.toml {keys} --seeds 8 --out o"),
     )
     .code(1)
-    .out_has("3 of 12 cells pass");
+    .out_has("3 of 12 combinations pass");
     assert_eq!(got.out.matches("Passes: ").count(), 3);
     assert!(
         lab.read("o/heat-map-produce_wait_ms_max.svg")

@@ -32,8 +32,8 @@ fn an_expectation_in_a_copy_applies_to_every_cell() {
     let sweep = "sweep az.toml --profile kafka-4.4 --vary broker.session.timeout.ms=6s,9s,18s";
     let got = run_in(&lab, &format!("{sweep} --seeds 1 --no-files"))
         .code(1)
-        .out_has("0 of 3 cells pass")
-        .out_has("\"mine\" failed in 3 cells");
+        .out_has("0 of 3 combinations pass")
+        .out_has("\"mine\" failed in 3 combinations");
     assert!(!got.out.contains("Passes"), "{}", got.shown());
 }
 
@@ -66,12 +66,12 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
     for change in [
         "--profile kafka-4.4",
         "--duration 9s",
-        "--set replica.lag.time.max.ms=9s",
+        "--set producer.p.arrivals.rate=20/s",
     ] {
         let command = format!("replay flapping-map {change} --no-files");
         run_in(&lab, &command)
             .code(0)
-            .out_has("! No client was harmed")
+            .out_has("! There was no loss and no outage")
             .out_has("dropped expectations");
         run_in(&lab, &format!("{command} --strict")).code(3);
     }
@@ -93,13 +93,17 @@ fn an_untested_cell_is_not_called_a_pass() {
         let got = run_in(&lab, &format!("sweep {scenario} {vary}"))
             .code(0)
             .out_has("not tested");
-        assert!(!got.out.to_lowercase().contains("pass"), "{}", got.shown());
+        assert!(
+            !got.out.contains("pass") && !got.out.contains("Passes"),
+            "{}",
+            got.shown()
+        );
     }
     run_in(
         &lab,
-        &format!("sweep s.toml --profile kafka-4.4 --profile post-4485 {vary}"),
+        &format!("sweep s.toml --profile kafka-4.4 --profile post-4485 {vary} --verbose"),
     )
-    .out_has("2 of 4 cells pass")
+    .out_has("2 of 4 combinations pass")
     .out_has("kafka-4.4 untested untested");
 }
 
@@ -138,9 +142,9 @@ fn a_pass_says_how_weak_it_is() {
                  --vary producer.app.request.timeout.ms=2s,30s";
     let longest = &json(&lab, sweep)["cells"][0]["metrics"]["produce_wait_ms_max"]["max"];
     let longest = isrlab_reports::human::duration(longest.as_f64().unwrap());
-    let got = run_in(&lab, &format!("{sweep} --no-files"))
+    let got = run_in(&lab, &format!("{sweep} --no-files --verbose"))
         .code(1)
-        .out_has("0 of 10 seeds failed. The failure rate can be up to 28 %")
+        .out_has("0 of 10 seeds failed. The true failure rate may be up to 28 %")
         .out_has("Which settings pass in 10 seeds")
         .out_has(&format!("pass: {longest}"));
     assert_eq!(got.out.matches("failure rate").count(), 1);
@@ -241,7 +245,7 @@ fn a_key_that_applies_to_no_topic_is_unused() {
         )
         .code(3)
         .out_has("min.insync.replicas is not used");
-        assert!(!got.out.contains("cells pass"), "{}", got.shown());
+        assert!(!got.out.contains("combinations pass"), "{}", got.shown());
     }
 }
 

@@ -57,7 +57,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         "kafka-19522",
         1,
         &[
-            "fenced-not-in-isr is violated under kafka-4.0 (cause: KAFKA-19522)",
+            "(fenced-not-in-isr) is violated under kafka-4.0 (cause: KAFKA-19522)",
             "1 expectation and",
         ],
     ),
@@ -94,7 +94,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "replication-factor-raised",
         0,
-        &["✓ No client was harmed", "1 expectation and"],
+        &["✓ There was no loss and no outage", "1 expectation and"],
     ),
     (
         "slow-disk-is-green",
@@ -122,7 +122,12 @@ fn every_case_has_its_verdict() {
     let lab = Lab::new();
     for (name, code, parts) in CASES {
         let got = lab
-            .run(&["replay", case(name).to_str().unwrap(), "--no-files"])
+            .run(&[
+                "replay",
+                case(name).to_str().unwrap(),
+                "--no-files",
+                "--verbose",
+            ])
             .code(code);
         for part in parts {
             assert!(
@@ -217,10 +222,12 @@ fn a_shorter_run_excuses_no_expectation_of_a_file() {
 #[test]
 fn a_partition_that_is_never_writable_is_unavailable() {
     let command = "replay never-writable.toml --strict";
-    run(command).code(1).out_has("below min");
+    run(command)
+        .code(1)
+        .out_has("smaller than min.insync.replicas");
     // The last records wait beyond the end of the load.
     assert!(metric(command, "unavailable_ms_max") > 60_000.0);
-    let command = "replay gate.toml --set min.insync.replicas=4 --profile kafka-3.3";
+    let command = "replay gate.toml --set min.insync.replicas=4 --profile kafka-3.3 --verbose";
     run(command).out_has("3 partitions not healthy at the end");
     assert!(metric(command, "unavailable_ms_max") > 120_000.0);
 }

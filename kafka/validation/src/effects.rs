@@ -32,7 +32,7 @@ pub enum FaultStatus {
     #[strum(to_string = "refused: {0}")]
     Refused(String),
     /// The event in `after` had not occurred on the real cluster, or never occurred in the simulation.
-    #[strum(to_string = "its trigger had not occurred in time")]
+    #[strum(to_string = "the event in `after` had not occurred in time")]
     NotTriggered,
 }
 

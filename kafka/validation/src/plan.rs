@@ -479,7 +479,7 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
         let accepted = FAULT_KINDS.iter().map(|kind| kind.name()).join(", ");
         return Err(Error::Invalid(format!(
             "{refused}accepted are {accepted}\n\
-             help: after `fuzz`, try the shrunk file, whose name lacks `.found`; after `check`, also move the steps seconds apart"
+             help: after `fuzz`, try the minimised file, whose name lacks `.found`; after `check`, also move the steps seconds apart"
         )));
     }
     let has_zookeeper = spec.profile.controller.has_zookeeper();

@@ -187,7 +187,7 @@ impl<'a> Trigger<'a> {
         for (name, reasons) in [
             ("a process of Kafka ended without a fault", exited.collect()),
             ("the machine was too slow", disturbances.clone()),
-            ("the trigger never occurred", missed),
+            ("a step of the scenario never happened", missed),
             ("the run cannot show the simulated violation", untested),
         ] {
             if !reasons.is_empty() {

@@ -8,8 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use itertools::Itertools;
 use stateright::{Expectation, Model, Property};
 
-use crate::Describe;
 use crate::property::{Condition, conditions};
+use crate::trace::Trace;
+use crate::{Describe, retrace};
 
 /// A model whose states are numbers. It erases the types, so stateright's server is compiled only
 /// once.
@@ -19,6 +20,8 @@ trait Numbered: Send + Sync {
     fn steps(&self, state: usize) -> Vec<(String, usize)>;
     /// Returns the state's variables, one `name = value` per line.
     fn text(&self, state: usize) -> String;
+    /// See [`ExplorerModel::path`].
+    fn path(&self, trace: &Trace) -> Option<Vec<usize>>;
     fn properties(&self) -> Vec<(Expectation, &'static str)>;
     /// Evaluates the property with this index in `properties`.
     fn condition(&self, index: usize, state: usize) -> bool;
@@ -77,6 +80,20 @@ impl<M: Describe> Numbered for StateTable<M> {
             .join("\n")
     }
 
+    fn path(&self, trace: &Trace) -> Option<Vec<usize>> {
+        let mut path = retrace(&self.model, trace)?
+            .into_iter()
+            .map(|step| self.number(step.state));
+        let mut state = path.next()?;
+        let mut indices = vec![self.init_states().iter().position(|&it| it == state)?];
+        for (next, step) in path.zip(&trace.steps[1..]) {
+            let taken = (step.action.clone(), next);
+            indices.push(self.steps(state).iter().position(|it| *it == taken)?);
+            state = next;
+        }
+        Some(indices)
+    }
+
     fn properties(&self) -> Vec<(Expectation, &'static str)> {
         self.properties
             .iter()
@@ -113,6 +130,12 @@ impl ExplorerModel {
             model,
             states: Mutex::default(),
         }))
+    }
+
+    /// Returns a counterexample as the Explorer addresses it: the index of the initial state, and that of each action.
+    /// `None` if the counterexample is not from this model.
+    pub fn path(&self, trace: &Trace) -> Option<Vec<usize>> {
+        self.0.path(trace)
     }
 
     fn describe(&self, state: usize) -> Labeled {

@@ -12,8 +12,8 @@ pub(crate) mod summary;
 use std::sync::Arc;
 
 pub use expected::{Comparison, ExpectedResult, compare, table};
-use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
-use isrlab_runner::Gate;
+use isrlab_checker::{Checker, Describe, Limits, PropertyKind, PropertyReport, Verdict};
+use isrlab_runner::{CheckKind, Finding, Gate};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
 pub use results::{Cell, Glossary, ProfileResult, Results, Sentence};
@@ -64,6 +64,9 @@ pub struct Request {
     pub gate: Gate,
     /// Whether a loss that the settings allow violates a guarantee.
     pub strict: bool,
+    /// Whether to skip the remaining searches once one has a wanted counterexample. The results then cover only
+    /// the searches so far, and have no summary.
+    pub stops_at_counterexample: bool,
 }
 
 impl Request {
@@ -80,7 +83,7 @@ impl Request {
             .find(|it| !searched.contains(&it.as_str()))
         {
             return Err(CheckError::Invalid(format!(
-                "--property {name}: the selected profiles and conditions have no such property; accepted are {}",
+                "--property {name}: the selected models have no such property; accepted are {}",
                 searched.join(", ")
             )));
         }
@@ -88,6 +91,28 @@ impl Request {
         self.gate
             .validate(&names)
             .map_err(|error| CheckError::Invalid(error.to_string()))
+    }
+
+    /// Whether the gate excuses a violation of this guarantee.
+    fn allows(&self, property: &str) -> bool {
+        self.gate.allows(&Finding {
+            kind: CheckKind::Guarantee,
+            property: property.to_owned(),
+            cause: String::new(),
+        })
+    }
+
+    /// Whether the user asks for this counterexample: by the property's name, or else as one to a guarantee.
+    fn wants_counterexample(&self, property: &PropertyReport) -> bool {
+        let name = &property.name;
+        let is_wanted = if !self.properties.is_empty() {
+            self.properties.contains(name)
+        } else if !self.gate.require.is_empty() {
+            self.gate.requires(name)
+        } else {
+            self.kind_of(name, property.kind) == PropertyKind::Guarantee && !self.allows(name)
+        };
+        is_wanted && property.verdict == Verdict::Violated
     }
 
     /// Returns the kind that a property has under this request.
@@ -115,6 +140,7 @@ impl Check {
         let mut results = Results {
             check: self.name,
             about: self.about,
+            profile_noun: "profile",
             survey: values.is_survey(),
             expects_documented: values.expects_documented(),
             gate: request.gate.clone(),
@@ -136,8 +162,19 @@ impl Check {
             }
         }
         results.finish(request);
-        (self.summarize)(&mut results);
-        summary::lead_with_unexpected(&mut results);
+        if !request.stops_at_counterexample {
+            let warnings = results.summary.clone();
+            (self.summarize)(&mut results);
+            summary::lead_with_unexpected(&mut results);
+            if !request.properties.is_empty() {
+                results.summary = [
+                    summary::of_properties(&results, &request.properties),
+                    warnings,
+                ]
+                .concat();
+            }
+            results.terms.retain(|it| !results.summary.contains(it));
+        }
         Ok(results)
     }
 }

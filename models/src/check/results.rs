@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
-use isrlab_runner::{Check, CheckKind, CheckTotal, Finding, Gate, Status};
+use isrlab_runner::{Check, CheckKind, CheckTotal, Gate, Status};
 use itertools::Itertools;
 use serde::Serialize;
 
 use super::expected::{Comparison, compare, is_documented, table};
+use super::summary::limits;
 use super::{Request, StateSpace};
 use crate::replay::ReplayError;
 
@@ -35,7 +36,10 @@ pub struct Results {
     /// The names that the summary and the table use.
     pub glossaries: Vec<Glossary>,
     /// Sentences that define the terms of the summary. May be empty.
-    pub terms: String,
+    pub terms: Vec<String>,
+    /// The heading of a column of profiles: `profile`, `formula` or `search`.
+    #[serde(skip)]
+    pub profile_noun: &'static str,
     /// The properties that are beside the check's question. Without a profile, the table omits them unless they fail.
     #[serde(skip)]
     pub secondary: &'static [&'static str],
@@ -69,11 +73,11 @@ pub struct Results {
 /// A list of definitions.
 #[derive(Serialize)]
 pub struct Glossary {
-    /// The kind of the names, such as "Conditions".
+    /// The kind of the names, such as "Faults".
     pub title: &'static str,
     /// Each name with its meaning.
     pub entries: Vec<(String, String)>,
-    /// Whether the terminal shows it only with `--full`.
+    /// Whether the terminal shows it only with `--verbose`.
     #[serde(skip)]
     pub is_secondary: bool,
 }
@@ -161,6 +165,9 @@ pub struct Sentence {
     pub kind: PropertyKind,
     /// Whether it is an allowed loss, or a guarantee that [`Request::gate`] excuses.
     pub allowed: bool,
+    /// What a violation means, as a clause such as "the leader can stop commits forever".
+    #[serde(skip)]
+    pub(crate) violation: Option<String>,
     /// One for each profile and condition, in display order.
     pub results: Vec<ProfileResult>,
 }
@@ -274,7 +281,7 @@ impl Results {
         self.searched = self
             .reports
             .iter()
-            .map(|report| format!("{}.", report.bound))
+            .map(|report| limits(&report.bound))
             .unique()
             .collect();
     }
@@ -290,13 +297,8 @@ impl Results {
         }
         for sentence in &mut self.sentences {
             sentence.kind = request.kind_of(&sentence.property, sentence.kind);
-            let violation = Finding {
-                kind: CheckKind::Guarantee,
-                property: sentence.property.clone(),
-                cause: String::new(),
-            };
             sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
-                || sentence.kind == PropertyKind::Guarantee && self.gate.allows(&violation);
+                || sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property);
         }
         self.selected = self.select(&request.properties);
         self.untested.splice(..0, self.untested());

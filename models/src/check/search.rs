@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{Limits, Report, StopReason, free_memory, release_memory};
+use itertools::Itertools;
 
 use super::{Request, StateSpace};
 
@@ -54,6 +55,8 @@ impl<'a> Search<'a> {
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
     ///
     /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
+    ///
+    /// With [`Request::stops_at_counterexample`], all run one at a time, and the last items may get no result.
     pub(crate) fn in_parallel<T: Sync, R: Send>(
         &mut self,
         items: &[T],
@@ -70,6 +73,21 @@ impl<'a> Search<'a> {
             result
         };
         release_memory();
+        // The searches for the user's formulas and invariants matter most, but do not come first.
+        let own = &self.request.values.definitions;
+        if self.request.stops_at_counterexample
+            && own.formulas.is_empty()
+            && own.invariants.is_empty()
+        {
+            let is_last = |result: &R| {
+                let mut properties = report(result).into_iter().flat_map(|it| &it.properties);
+                properties.any(|it| self.request.wants_counterexample(it))
+            };
+            return (0..items.len())
+                .map(|index| search(index, &AtomicU64::new(0)))
+                .take_while_inclusive(|result| !is_last(result))
+                .collect();
+        }
         let threads = self.threads().min(items.len());
         let mut indices = Vec::from_iter(0..items.len());
         let mut results = self.on_threads(threads, &indices, &search);

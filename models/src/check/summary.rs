@@ -10,6 +10,10 @@ use crate::text::{capitalize, listed};
 /// The circumstances of a model without faults.
 pub(crate) const NO_FAULTS: &str = "without faults";
 
+/// Defines the ISR and the high watermark.
+pub(crate) const ISR: &str = "The ISR (in-sync replicas) is the leader and the followers that it waits for. \
+    A record is committed once they all have it. The high watermark is the offset at which the committed records end.";
+
 /// The name of the property that a summary lists first.
 const MONOTONE: [&str; 2] = [
     Property::LagMonotone.name(),
@@ -45,6 +49,7 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
             property: first.property.clone(),
             kind: first.kind,
             allowed: false,
+            violation: None,
             results: cells
                 .unique_by(|cell| (&cell.profile, &cell.condition))
                 .map(result)
@@ -109,12 +114,65 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
         ("", "") => None,
         ("", _) => Some(format!("Violated, but allowed: {allowed}.")),
         (profiles, "") => Some(format!(
-            "No {tested}guarantee is violated under {profiles}, within the bounds searched."
+            "No {tested}guarantee is violated under {profiles}, within the limits of the search."
         )),
         (profiles, _) => Some(format!(
-            "Violated, but allowed: {allowed}. No other {tested}guarantee is violated under {profiles}, within the bounds searched."
+            "Violated, but allowed: {allowed}. No other {tested}guarantee is violated under {profiles}, within the limits of the search."
         )),
     }
+}
+
+/// Returns a summary of the properties that the user has named. It names others only if they fail the check.
+pub(super) fn of_properties(results: &Results, names: &[String]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for sentence in results
+        .sentences
+        .iter()
+        .filter(|it| names.contains(&it.property))
+    {
+        let name = &sentence.property;
+        let [violating, open, mut holding] =
+            [Verdict::Violated, Verdict::Inconclusive, Verdict::Holds]
+                .map(|it| sentence.profiles_with(it));
+        holding.retain(|it| !violating.contains(it) && !open.contains(it));
+        if violating.is_empty() && holding.is_empty() {
+            lines.push(format!("The search has not decided the property {name}."));
+        }
+        let violation = sentence
+            .violation
+            .clone()
+            .unwrap_or_else(|| format!("the property {name} can be violated"));
+        for (profiles, clause) in [
+            (violating, violation),
+            (
+                holding,
+                format!("the property {name} holds in every run of the model"),
+            ),
+        ] {
+            if !profiles.is_empty() {
+                lines.push(format!(
+                    "Under {}, {clause}.",
+                    subjects(results, &profiles, "and")
+                ));
+            }
+        }
+    }
+    let failures = results
+        .matrix
+        .iter()
+        .filter(|it| it.fails)
+        .map(|it| it.property.clone());
+    let (named, others): (Vec<_>, Vec<_>) = failures.unique().partition(|it| names.contains(it));
+    if !others.is_empty() {
+        let others = listed(&others, "and");
+        if named.is_empty() {
+            // The headline of a failed check must name the failure.
+            lines.insert(0, format!("The check fails because of {others}."));
+        } else {
+            lines.push(format!("Also violated: {others}."));
+        }
+    }
+    lines
 }
 
 /// Puts the violations that fail the check in front of a summary that also has expected ones.
@@ -186,5 +244,10 @@ pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>) {
         .unique()
         .filter(|part| bounds.iter().all(|bound| bound.contains(part)))
         .join(", ");
-    results.searched = vec![format!("Bounds: {common}.")];
+    results.searched = vec![limits(&common)];
+}
+
+/// Puts the bound of a model, such as `3 records`, into a sentence.
+pub(super) fn limits(bound: &str) -> String {
+    format!("The model has these limits: {bound}.")
 }

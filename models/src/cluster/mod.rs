@@ -31,7 +31,7 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
-use crate::check::{Check, Models, Results, StateSpace, summary};
+use crate::check::{Check, Glossary, Models, Results, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 use bounds::Bounds;
@@ -42,20 +42,23 @@ const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.e
     periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
     fetches that outlive their process.";
 
+const ELECTIONS: &str = "The controller fences (excludes) a broker whose heartbeats stop. It elects leaders from the ISR, or else \
+    from the ELR (eligible leader replicas): former ISR members that should still have all committed records.";
+
 const ALLOWED_LOSS: &str =
     "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
 pub(crate) static CHECK: Check = Check {
     name: "cluster",
     alias: None,
-    about: "Data safety of the simulator's own brokers and controller, under faults and late messages",
+    about: "Does a small cluster keep its records through faults and late messages?",
     parameters: &[
         Parameter::names(
             "search",
             || SEARCHES.iter().map(|it| it.name).collect(),
-            "Take the profile and bounds of this search of the survey; repeatable. Other options change them",
+            "Take the profile and limits of this default search; repeatable. Other options change them",
         ),
-        Parameter::flag("all", "Add the large searches to the survey").keeps_survey(),
+        Parameter::flag("all", "Add the large searches to the default ones").keeps_survey(),
         Parameter::names(
             "profile",
             || Profile::all().map(|it| it.base_name()).collect(),
@@ -66,13 +69,13 @@ pub(crate) static CHECK: Check = Check {
         Parameter::names(
             "defect",
             || Defect::NAMES.to_vec(),
-            "Add this defect; repeatable",
+            "Add this known bug; repeatable",
         )
         .selects_subject(),
         Parameter::names(
             "fixed",
             || Defect::NAMES.to_vec(),
-            "Remove this defect; repeatable",
+            "Remove this known bug; repeatable",
         )
         .selects_subject(),
         Parameter::number("brokers", 2, "Number of brokers (2 to 4)"),
@@ -213,23 +216,31 @@ fn summarize(results: &mut Results) {
         };
         results.summary = vec![
             format!(
-                "{} of {} known defects violate a guarantee.",
+                "{} of {} searches with a known bug find a violated guarantee.",
                 bugs.iter().filter(|it| violating.contains(it)).count(),
                 bugs.len()
             ),
             format!(
-                "{} of {} searches with fixes are complete and find no violation, within their bounds.",
+                "{} of {} searches with fixes (named *-fixed) are complete and find no violation.",
                 controls.iter().filter(passes).count(),
                 controls.len()
             ),
         ];
         let cells = results.matrix.iter().unique_by(|it| &it.profile);
-        results.searched = cells
-            .map(|it| format!("{}: {}.", it.profile, results.report(it).bound))
+        let entries = cells
+            .map(|it| (it.profile.clone(), results.report(it).bound.clone()))
             .collect();
+        results.glossaries.push(Glossary {
+            title: "Searches and their limits",
+            entries,
+            is_secondary: true,
+        });
+        results.searched.clear();
+        results.profile_noun = "search";
     } else {
         summary::guarantees(results);
     }
+    results.terms = [summary::ISR, ELECTIONS].map(str::to_owned).to_vec();
     let mut losses = results
         .matrix
         .iter()

@@ -132,7 +132,10 @@ fn cause(from: &State, step: Step) -> String {
         Step::ShutDown(_) => format!("{node} begins a controlled shutdown"),
         Step::Start(_) => format!("{node} starts"),
         Step::LagTimeout { follower, .. } => {
-            format!("the lag time of {} runs out on {node}", broker(follower))
+            format!(
+                "{node} finds that {} has been behind for replica.lag.time.max.ms",
+                broker(follower)
+            )
         }
         Step::Elect(id) => format!("an operator moves the leadership to {}", broker(id)),
         Step::Reassign(target) => format!("an operator reassigns the partition to {}", set(target)),

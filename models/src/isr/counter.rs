@@ -23,13 +23,15 @@ pub struct Counter {
     pub(super) limit: Limit,
     /// Describes the end of a worst run, as a clause that follows "At 12 s".
     pub(super) explain: fn(&End<'_>) -> String,
-    /// Summarises a violation, as a phrase that follows "this rule can".
+    /// Summarises a violation, as a phrase that follows "the leader can".
     pub(super) harm: Option<&'static str>,
+    /// Whether the text of a counterexample needs the commits and the final offsets.
+    pub(super) shows_commits: bool,
 }
 
 /// Applies everywhere, and must stay 0. Without its own `update`, a property is "not tested".
 pub(super) const DEFAULTS: Counter = Counter {
-    info: PropertyInfo::guarantee("invariant", "the invariant holds", "its premise holds"),
+    info: PropertyInfo::guarantee("invariant", "the invariant holds", "it applies"),
     is_optional: false,
     is_promised: |_| true,
     applies: |_| true,
@@ -38,6 +40,7 @@ pub(super) const DEFAULTS: Counter = Counter {
     limit: Limit::Zero,
     explain: |_| "the condition has just been violated".into(),
     harm: None,
+    shows_commits: true,
 };
 
 /// The values of a counter that satisfy its property.

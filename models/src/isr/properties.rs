@@ -53,7 +53,8 @@ pub const STAYS_IN_ISR: &Counter = &Counter {
         let gap = end.setting.time(end.setting.gap);
         format!("broker 2 is outside the ISR, although it fetches at least every {gap}")
     },
-    harm: Some("remove a follower that keeps up"),
+    harm: Some("remove a follower from the ISR although it keeps up"),
+    shows_commits: false,
     ..DEFAULTS
 };
 
@@ -74,7 +75,7 @@ pub const G1: &Counter = &Counter {
 pub const G2: &Counter = &Counter {
     info: PropertyInfo::probe(
         "g2",
-        "a follower outside the ISR has not read to the log end within the last lag time",
+        "a follower that read all records within the last replica.lag.time.max.ms is in the ISR",
         "broker 2 is outside the ISR",
     ),
     applies: Setting::may_stop,
@@ -84,7 +85,7 @@ pub const G2: &Counter = &Counter {
     explain: |end| {
         let tick = end.tick + u32::from(end.value) - u32::from(end.setting.lag + 1);
         let time = end.setting.time(tick);
-        format!("broker 2 is outside the ISR, although it read to the log end at {time}")
+        format!("broker 2 is outside the ISR, although it had read all records at {time}")
     },
     ..DEFAULTS
 };
@@ -102,7 +103,7 @@ fn until_read_expires(step: &Step<'_>) -> Update {
 pub const G2_AT_REMOVAL: &Counter = &Counter {
     info: PropertyInfo::probe(
         "g2-at-removal",
-        "G2 holds at the moment when an established leader removes a follower",
+        "without an election, no follower is removed within replica.lag.time.max.ms of reading all records",
         "broker 2 is removed",
     ),
     applies: |setting| setting.is_established() && setting.may_stop(),
@@ -114,7 +115,7 @@ pub const G2_AT_REMOVAL: &Counter = &Counter {
 pub const G1_STRICT: &Counter = &Counter {
     info: PropertyInfo::probe(
         "g1-strict",
-        "under an established leader, no member lacks a record older than the lag time",
+        "without an election, ISR members have every record older than replica.lag.time.max.ms",
         "broker 2 is in the ISR",
     ),
     // The state lacks the age of records from before an election, and of those that a limited read leaves.
@@ -137,6 +138,7 @@ pub const NEW_LEADER: &Counter = &Counter {
     ),
     applies: |setting| !setting.is_established() && !setting.may_stop(),
     harm: None,
+    shows_commits: true,
     ..*STAYS_IN_ISR
 };
 
@@ -144,13 +146,13 @@ pub const NEW_LEADER: &Counter = &Counter {
 pub const HAS_COMMITTED: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "has-committed",
-        "members have all committed records, none joins below the HW, and the HW never falls",
+        "every ISR member has all committed records, and no commit is undone",
         "a step was taken",
     ),
     update: |step| violated_if(step.effect.violated.is_some()).given(true),
     explain: |end| {
         let invariant = end.effect.violated.expect("it set the counter").sentence();
-        format!("the last step has broken the invariant \"{invariant}\"")
+        format!("the last step has violated \"{invariant}\"")
     },
     ..DEFAULTS
 };
@@ -169,7 +171,7 @@ const HIGH_WATERMARK_ADVANCES: &Counter = &Counter {
 const MONOTONE: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "monotone",
-        "lag in records only rises by appends, and lag in time only with the clock",
+        "a follower's lag grows only as records arrive or time passes",
         "a step was taken",
     ),
     update: |step| violated_if(step.effect.lag_rose).given(true),
@@ -181,7 +183,7 @@ const MONOTONE: &Counter = &Counter {
 pub const LEAVES_ISR: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "leaves-isr",
-        "a member that stops fetching and lacks records leaves within a bounded time",
+        "a stopped follower that lacks records leaves the ISR within a limited time",
         "broker 2 may stop fetching, is in the ISR and lacks records",
     ),
     applies: Setting::may_stop,
@@ -201,7 +203,7 @@ pub const LEAVES_ISR: &Counter = &Counter {
 const COMMITS_RESUME: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "commits-resume",
-        "while appends continue, a stopped follower delays commits only for a bounded time",
+        "under load, a stopped follower blocks commits only for a limited time",
         "a tick with an append ends, and the ISR has enough members",
     ),
     applies: |setting| {
@@ -232,7 +234,7 @@ const COMMITS_RESUME: &Counter = &Counter {
 pub const REJOINS_ISR: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "rejoins-isr",
-        "a follower that keeps up again returns within a bounded time",
+        "a follower that keeps up again rejoins the ISR within a limited time",
         "broker 2 keeps up outside the ISR",
     ),
     applies: Setting::may_recover,
@@ -252,7 +254,7 @@ pub const REJOINS_ISR: &Counter = &Counter {
 pub const NO_FLAPPING: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "no-flapping",
-        "a follower that keeps up again is removed a bounded number of times",
+        "a follower that keeps up again is removed only a limited number of times",
         "broker 2 keeps up",
     ),
     applies: Setting::may_recover,
@@ -262,7 +264,7 @@ pub const NO_FLAPPING: &Counter = &Counter {
         let removals = counted(end.value, "removal");
         format!("broker 2 has had {removals} while it kept up")
     },
-    harm: Some("flap without end"),
+    harm: Some("remove and add the same healthy follower without end"),
     ..DEFAULTS
 };
 
@@ -282,7 +284,7 @@ const NO_INSTANT_REJOIN: &Counter = &Counter {
 const LAG_DRAINS: &Counter = &Counter {
     info: PropertyInfo::probe(
         "lag-drains",
-        "without appends, the lag of a follower that keeps up reaches 0 within a bounded time",
+        "without appends, the lag of a follower that keeps up reaches 0 within a limited time",
         "broker 2 keeps up",
     ),
     is_optional: true,
@@ -300,7 +302,7 @@ const LAG_DRAINS: &Counter = &Counter {
 const COMMITS_ALONE: &Counter = &Counter {
     info: PropertyInfo::probe(
         "commits-alone",
-        "a leader that is alone in the ISR commits all its records within a bounded time",
+        "a leader that is alone in the ISR commits all its records within a limited time",
         "the leader is alone in the ISR",
     ),
     is_optional: true,

@@ -47,6 +47,8 @@ pub(crate) trait LagModel: Describe {
     const RECOMMENDED: Self::Profile;
     /// A sentence on how the recommended formula, and so the user's, must read its inputs.
     const PROVISO: &str;
+    /// Defines the names in the recommended formula.
+    const INPUTS: &str;
     const FAULTS: &[Fault<Self::Constants>];
 
     /// Returns the name that `--profile` takes.

@@ -26,7 +26,7 @@ pub(crate) const fn rule_parameter(about: &'static str) -> Parameter {
 }
 
 pub(crate) const fn condition_parameter<M: LagModel>() -> Parameter {
-    let about = "Check only this condition; repeatable. A+B allows both kinds of fault in one run";
+    let about = "Check only with this fault; repeatable. A+B allows both faults in one run";
     Parameter::names("condition", condition_names::<M>, about).any_text("NAME")
 }
 
@@ -109,9 +109,8 @@ pub(crate) fn state_spaces<M: LagModel>(values: &Values) -> Result<Vec<StateSpac
         let recommended = M::name_of(M::RECOMMENDED);
         let own = formulas.iter().map(|own| StateSpace {
             about: Some(format!(
-                "{}. Your formula, with the inputs of {recommended}. {}",
-                own.text,
-                M::PROVISO
+                "{}. Your formula, with the inputs of {recommended}.",
+                own.text
             )),
             held_to: Some(recommended),
             ..StateSpace::new(

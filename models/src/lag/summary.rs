@@ -122,7 +122,7 @@ fn flaws(search: Search<'_>) -> Option<String> {
     let wrong = wrong.into_iter().flatten().collect_vec();
     let wrong = (!wrong.is_empty()).then(|| format!("can be {}", listed(&wrong, "or")));
     sentences(
-        &format!("Even {NO_FAULTS}, {}", search.profile),
+        &format!("Even {NO_FAULTS}, the formula {}", search.profile),
         [wrong, stuck],
     )
 }
@@ -147,7 +147,35 @@ fn comparison(own: &[Search<'_>], recommended: &[Search<'_>]) -> Option<String> 
     verdicts
         .iter()
         .all(keeps)
-        .then(|| format!("{name} keeps every guarantee that {other} keeps, within the bounds. --records tries larger lags."))
+        .then(|| format!("{name} keeps every guarantee that {other} keeps, with the few records of this search. --records N tries more."))
+}
+
+/// Recommends a formula that keeps every guarantee without faults, and says what faults do to it.
+fn recommendation<M: LagModel>(searches: &[Search<'_>]) -> Vec<String> {
+    let rises = when(searches, |it| {
+        it.violates(Property::LagMonotone) && it.has(RISE_IS_REAL.name, Verdict::Holds)
+    });
+    let wrong = when(searches, |it| {
+        it.is_too_high()
+            || it.is_too_low()
+            || it.violates(Property::LagReachesZero)
+            || it.has(RISE_IS_REAL.name, Verdict::Violated)
+    });
+    let mut lines = vec![
+        format!(
+            "Use the formula {}: lag = {}.",
+            M::name_of(M::RECOMMENDED),
+            Formula::recommended(M::READER).text()
+        ),
+        M::INPUTS.to_owned(),
+        "Without faults, this lag is monotone: it never rises unless new records arrive."
+            .to_owned(),
+    ];
+    lines.extend(rises.map(|when| {
+        format!("It can rise {when}, but only because more records are then left to process.")
+    }));
+    lines.extend(wrong.map(|when| format!("It can be wrong {when}.")));
+    lines
 }
 
 fn answer<M: LagModel>(results: &Results) -> Vec<String> {
@@ -173,14 +201,20 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     let mut lines = own
         .filter_map(|it| comparison(&searches(results, it), &of_recommended))
         .collect_vec();
-    if without_faults(recommended)
-        .is_some_and(|it| it.guarantees().all(|it| it.verdict == Verdict::Holds))
-    {
-        lines.push(format!(
-            "Use {recommended}: {}. It keeps every guarantee {NO_FAULTS}. {}",
-            Formula::recommended(M::READER).text(),
-            M::PROVISO
-        ));
+    let is_recommended = results.expects_documented
+        && profiles.contains(&recommended)
+        && without_faults(recommended)
+            .is_some_and(|it| it.guarantees().all(|it| it.verdict == Verdict::Holds));
+    if is_recommended {
+        lines.extend(recommendation::<M>(&of_recommended));
+        profiles.retain(|it| without_faults(it).and_then(flaws).is_some());
+        if !profiles.is_empty() {
+            lines.push(format!(
+                "Other formulas can be wrong even without faults ({}).",
+                profiles.join(", ")
+            ));
+        }
+        return lines;
     }
     lines.extend(profiles.iter().filter_map(|it| flaws(without_faults(it)?)));
     for profile in profiles {
@@ -200,22 +234,26 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
 pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     let answer = answer::<M>(results);
     set_summary(results, answer);
-    results.terms = [lag::BACKLOG, lag::MONOTONE, M::READER.about_inputs()].join(" ");
-    results.define(
-        "Formulas, as --profile names them",
-        results.profiles.clone(),
-    );
-    // The summary and the terms already explain the default formulas.
-    let is_default = |name: &str| M::DEFAULT_PROFILES.iter().any(|&it| M::name_of(it) == name);
-    let has_defaults = results.survey && results.profiles.iter().all(|(name, _)| is_default(name));
-    if let Some(formulas) = results.glossaries.last_mut() {
-        formulas.is_secondary = has_defaults;
+    results.profile_noun = "formula";
+    let terms = [
+        M::INPUTS,
+        lag::BACKLOG,
+        "A formula computes the lag, which should equal the backlog.",
+    ]
+    .map(str::to_owned);
+    results.terms = terms.to_vec();
+    let mut formulas = results.profiles.clone();
+    for (name, about) in &mut formulas {
+        if name == M::name_of(M::RECOMMENDED) {
+            *about += &format!(" {}", M::PROVISO);
+        }
     }
+    results.define("Formulas (select one with --profile)", formulas);
     let conditions = results.matrix.iter().filter_map(|it| it.condition.as_ref());
     let names = conditions.flat_map(|it| it.split('+')).collect_vec();
     let faults = M::FAULTS.iter().filter(|it| names.contains(&it.name));
     results.define(
-        "Conditions, which you can combine with --condition A+B",
+        "Faults (the columns of the table)",
         faults.map(|it| (it.name, it.about)).collect_vec(),
     );
 }

@@ -48,7 +48,7 @@ impl Describe for MirrorLag {
     }
 
     fn participants(&self) -> Vec<String> {
-        ["source", "task", "target", "metric"]
+        ["source", "mirror", "target", "metric"]
             .map(str::to_owned)
             .to_vec()
     }
@@ -78,7 +78,7 @@ impl Describe for MirrorLag {
         let lro_name = if self.profile.reads_flushes() {
             "flushed offset"
         } else {
-            "LRO"
+            "lro"
         };
         let report = format!("; the {lro_name} is {lro}, and the lag is {lag}");
         match *action {
@@ -96,12 +96,15 @@ impl Describe for MirrorLag {
                 };
                 let leo = from.poll.unwrap_or_default().end;
                 let report = if self.profile.samples() { "" } else { &report };
-                format!("the task receives end offset {leo} and {records}{report}")
+                format!("the mirror receives end offset {leo} and {records}{report}")
             }
             MirrorAction::Acknowledge { offset } => {
                 format!("the target acknowledges record {offset}")
             }
-            MirrorAction::Flush => format!("the task flushes offset {}", or_unknown(to.stored)),
+            MirrorAction::Flush => format!(
+                "the mirror saves (flushes) offset {}",
+                or_unknown(to.stored)
+            ),
             MirrorAction::Restart { written } => {
                 let in_flight = match (from.task.in_flight(), written) {
                     (0, _) => "",
@@ -109,7 +112,7 @@ impl Describe for MirrorLag {
                     (_, false) => "; the records in flight do not reach the target",
                 };
                 format!(
-                    "the task crashes, and restarts at offset {}{in_flight}",
+                    "the mirror crashes, and restarts at offset {}{in_flight}",
                     to.task.position()
                 )
             }
@@ -124,7 +127,7 @@ impl Describe for MirrorLag {
             MirrorAction::Tick if from.poll.is_some() => {
                 "the poll's response is delayed by one tick".to_owned()
             }
-            MirrorAction::Tick => "the task waits one tick before its next poll".to_owned(),
+            MirrorAction::Tick => "the mirror waits one tick before its next poll".to_owned(),
         }
     }
 
@@ -144,9 +147,9 @@ impl Describe for MirrorLag {
                 "target: has",
                 Value::set(state.offsets(|it| it == Entry::InTarget)),
             ),
-            Variable::new("task: next offset", state.task.position()),
-            Variable::new("task: in flight", Value::set(state.unacknowledged())),
-            Variable::new("task: flushed offset", or_unknown(state.stored)),
+            Variable::new("mirror: next offset", state.task.position()),
+            Variable::new("mirror: in flight", Value::set(state.unacknowledged())),
+            Variable::new("mirror: flushed offset", or_unknown(state.stored)),
             Variable::new("poll in flight", response(state.poll)),
         ];
         if self.profile.samples() {
@@ -155,7 +158,7 @@ impl Describe for MirrorLag {
         variables.extend([
             Variable::new("metric: end offset", or_unknown(state.leo)),
             Variable::new("metric: ticks since it was read", state.leo_age),
-            Variable::new("metric: LRO", or_unknown(state.lro)),
+            Variable::new("metric: lro", or_unknown(state.lro)),
             Variable::new("reported lag", or_unknown(state.reported()).to_string()),
             Variable::new("backlog", state.backlog()),
         ]);

@@ -27,7 +27,7 @@ pub use model::MirrorLag;
 pub(crate) static CHECK: Check = Check {
     name: "mirror-lag",
     alias: Some("kafka-14112"),
-    about: "MirrorMaker 2's replication-offset-lag (KAFKA-14112, KIP-971)",
+    about: "How should a mirror, which copies a topic, compute its lag? (KAFKA-14112)",
     parameters: &[
         Parameter::names(
             "profile",
@@ -42,7 +42,7 @@ pub(crate) static CHECK: Check = Check {
         lag::condition_parameter::<MirrorLag>(),
         Parameter::flag(
             "all",
-            "Also check the other proposals, and the condition `timed`",
+            "Also check the other proposals, and the case `timed`",
         )
         .keeps_survey(),
         Parameter::number("records", 3, "Number of records produced"),
@@ -51,7 +51,6 @@ pub(crate) static CHECK: Check = Check {
     summarize: |results| {
         results.secondary = &[
             "never-negative",
-            "never-understated",
             "never-overstated",
             "commits-acknowledged",
             "lro-never-back",
@@ -73,32 +72,33 @@ impl LagModel for MirrorLag {
         MirrorProfile::Plain(MirrorFormula::Flushed),
     ];
     const RECOMMENDED: MirrorProfile = MirrorProfile::Plain(MirrorFormula::Corrected14112);
-    const PROVISO: &str = "Report no lag if lro >= end_offset, or if a poll returns a replicated offset again. Both happen in a recreated topic.";
+    const PROVISO: &str = "It reports nothing if the result is negative, or if the source sends a copied offset again. The topic may then have been recreated.";
+    const INPUTS: &str = "end_offset is the offset after the source's last record. lro (last replicated offset) is the offset of the last copied record.";
     const FAULTS: &[Fault<MirrorConstants>] = &[
         Fault {
             name: "restart",
             when: "after a restart",
-            about: "The mirror crashes, and copies everything after its flushed offset again.",
+            about: "The mirror crashes, and copies everything after its last saved offset again.",
             is_default: true,
             allow: |it| it.restarts = 1,
         },
         Fault {
             name: "gaps",
-            when: "with offset gaps",
+            when: "if offsets have gaps",
             about: "One offset holds no record, as with transactions. Every formula counts it.",
             is_default: true,
             allow: |it| it.gaps = 1,
         },
         Fault {
             name: "source-recreated",
-            when: "in a recreated topic",
+            when: "if the topic is recreated",
             about: "The source topic is deleted and created again.",
             is_default: true,
             allow: |it| it.recreations = 1,
         },
         Fault {
             name: "any-order",
-            when: "with reordered acknowledgements",
+            when: "if acknowledgements are reordered",
             about: "The target acknowledges records out of order, because the mirror retries.",
             is_default: true,
             allow: |it| it.any_order = true,

@@ -32,10 +32,13 @@ pub use constants::Constants;
 pub use model::{History, Replication};
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 
+const ELECTIONS: &str = "The controller elects leaders from its own copy of the ISR, and numbers their terms (leader epochs). \
+    Its messages (LeaderAndIsr) can be late, so a replaced leader may still act.";
+
 pub(crate) static CHECK: Check = Check {
     name: "replication",
     alias: None,
-    about: "Data safety in five generations of log truncation, after Kafka's TLA+ specification",
+    about: "Do committed records survive when followers truncate their logs?",
     parameters: &[
         Parameter::names(
             "profile",
@@ -58,7 +61,14 @@ pub(crate) static CHECK: Check = Check {
         ),
     ],
     models: Models::Listed(models),
-    summarize: summary::guarantees,
+    summarize: |results| {
+        summary::guarantees(results);
+        results.terms = [summary::ISR, ELECTIONS].map(str::to_owned).to_vec();
+        results.define(
+            "Profiles (the designs that were checked)",
+            results.profiles.clone(),
+        );
+    },
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
@@ -77,7 +87,10 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
         for history in [History::Omitted, History::Tracked] {
             let model = Replication::new(profile, constants, history)?;
-            models.push(StateSpace::new(profile.name(), model));
+            models.push(StateSpace {
+                about: Some(profile.about().to_owned()),
+                ..StateSpace::new(profile.name(), model)
+            });
         }
     }
     Ok(models)

@@ -65,6 +65,25 @@ named_enum! {
 }
 
 impl ReplicationProfile {
+    /// Defines the profile for the output.
+    pub(super) fn about(self) -> &'static str {
+        match self {
+            Self::TruncateToHw => {
+                "Before Kafka 0.11. A follower truncates to its own high watermark."
+            }
+            Self::Kip101 => "Kafka 0.11. A follower asks the leader where its latest epoch ends.",
+            Self::Kip279 => {
+                "Kafka 2.0. A follower truncates to the last record that both logs have."
+            }
+            Self::Kip320FirstTry => {
+                "A draft. A follower truncates when a fetch shows that the logs differ."
+            }
+            Self::Kip320 => {
+                "Kafka 2.1. As kip-279, and a leader ignores followers in another epoch."
+            }
+        }
+    }
+
     /// Returns the name of the one with the truncation of a simulator's profile.
     pub(super) fn covering(profile: Profile) -> Option<&'static str> {
         let covering = match profile.follower_truncation {

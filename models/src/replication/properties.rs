@@ -36,7 +36,7 @@ pub(super) const PROPERTIES: [Property; 4] = [
     Property {
         info: PropertyInfo::guarantee(
             "no-divergence",
-            "no two replicas hold different records at the same offset below both their high watermarks",
+            "two replicas agree on all records that both consider committed",
             "two replicas have high watermarks above 0",
         ),
         evaluate: |view| {
@@ -52,7 +52,7 @@ pub(super) const PROPERTIES: [Property; 4] = [
     Property {
         info: PropertyInfo::guarantee(
             "committed-is-forever",
-            "a record that was once below the high watermark of a true leader is in the log of every later true leader",
+            "if the current leader commits a record, every later leader has it",
             "there is a true leader, and a record at or above its high watermark was committed by an earlier one",
         ),
         evaluate: |view| {

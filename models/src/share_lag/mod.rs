@@ -30,7 +30,7 @@ pub use model::{ShareAction, ShareLag};
 pub(crate) static CHECK: Check = Check {
     name: "share-lag",
     alias: Some("kip-1226"),
-    about: "The lag of a share group, whose members finish records in any order (KIP-1226)",
+    about: "What is the lag of a share group, which finishes records in any order? (KIP-1226)",
     parameters: &[
         Parameter::names(
             "profile",
@@ -63,7 +63,6 @@ pub(crate) static CHECK: Check = Check {
         results.secondary = &[
             "exact",
             "never-negative",
-            "never-understated",
             "start-offset-never-back",
             "start-offset-in-log",
             "no-record-lost",
@@ -84,6 +83,7 @@ impl LagModel for ShareLag {
     const DEFAULT_PROFILES: &[ShareProfile] = &[ShareProfile::EndMinusStart, Self::RECOMMENDED];
     const RECOMMENDED: ShareProfile = ShareProfile::Kip1226;
     const PROVISO: &str = "Read end_offset last, or the lag can be negative.";
+    const INPUTS: &str = "end_offset is the offset after the last record. All records below start_offset are finished, and delivery_complete_count counts the finished ones from there on.";
     const FAULTS: &[Fault<ShareConstants>] = &[
         Fault {
             name: "fail-over",
@@ -109,7 +109,7 @@ impl LagModel for ShareLag {
         Fault {
             name: "deletion",
             when: "after a deletion",
-            about: "The oldest batches are deleted. With a second fault, the partition can stall.",
+            about: "The oldest records are deleted, even if they are not finished.",
             is_default: true,
             allow: |it| it.log_moves = 1,
         },

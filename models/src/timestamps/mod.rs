@@ -24,7 +24,7 @@ use summary::summarize;
 pub(crate) static CHECK: Check = Check {
     name: "timestamps",
     alias: Some("kafka-3026"),
-    about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
+    about: "What does each timestamp policy guarantee if clocks are wrong? (KAFKA-3026)",
     parameters: &[
         Parameter::names(
             "profile",
@@ -36,7 +36,7 @@ pub(crate) static CHECK: Check = Check {
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
-            "Check only this condition; repeatable",
+            "Check only this case; repeatable",
         ),
         Parameter::flag("all", "Check every profile").keeps_survey(),
         Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),

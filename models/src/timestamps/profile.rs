@@ -40,7 +40,7 @@ pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
     },
     Condition {
         name: "overflow",
-        when: "if a timestamp is 2⁶³ ms before the clock",
+        when: "if the age of a timestamp overflows 64 bits",
         faults: TimestampCondition::Overflow,
     },
     Condition {

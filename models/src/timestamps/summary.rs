@@ -30,12 +30,12 @@ pub(super) fn summarize(results: &mut Results) {
         &[WholeBatch, RejectedLeavesLog, ValidIsAccepted],
     ) && holds(CreateTimeWithinLimits).is_some();
     let summary = [
-        proves(CreateTime, &[RecordTime]).then(|| "CreateTime keeps the producer's timestamp.".to_owned()),
+        proves(CreateTime, &[RecordTime]).then(|| "The policy CreateTime keeps the producer's timestamp.".to_owned()),
         rejects.then(|| "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.".to_owned()),
         violated(CreateTimeWithinLimits).map(|when| format!("CreateTime can wrongly accept a batch {when}.")),
-        proves(LogAppendTime, &[RecordTime, ValidIsAccepted]).then(|| "LogAppendTime overwrites every timestamp with the leader's clock, and has no limit.".to_owned()),
-        holds(LogAppendTimeMonotonic).map(|when| format!("LogAppendTime never falls under one leader {when}.")),
-        (!falls.is_empty()).then(|| format!("LogAppendTime can fall {falls}.")),
+        proves(LogAppendTime, &[RecordTime, ValidIsAccepted]).then(|| "The policy LogAppendTime overwrites every timestamp with the leader's clock, and rejects none.".to_owned()),
+        holds(LogAppendTimeMonotonic).map(|when| format!("With LogAppendTime, the timestamps of one leader never go backwards {when}.")),
+        (!falls.is_empty()).then(|| format!("With LogAppendTime, timestamps can go backwards {falls}.")),
     ];
     let conditions = CONDITIONS
         .iter()
@@ -47,10 +47,8 @@ pub(super) fn summarize(results: &mut Results) {
             )
         })
         .collect_vec();
-    results.define(
-        "Conditions (the table has – where a property is about the other policy)",
-        conditions,
-    );
+    results.define("Cases (the columns of the table)", conditions);
+    results.terms = vec!["A profile is a version of the rules: that of a Kafka release, or the ticket's (proposed-3026).".to_owned()];
     results.secondary = &[
         "valid-is-accepted",
         "whole-batch-or-nothing",

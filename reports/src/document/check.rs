@@ -4,9 +4,10 @@
 //! *premise* is true in the states that test it. A *bound* is the size limit of a model, but an
 //! *exact bound* is a value that the search computed for a property.
 
+use isrlab_checker::PropertyKind;
 use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{ExitCode, Outcome, VERSION};
+use isrlab_runner::{Outcome, VERSION};
 use itertools::{Itertools, chain};
 use maud::{Markup, Render, html};
 use serde_json::json;
@@ -22,12 +23,14 @@ use crate::human::{capitalized, count, counted, listed};
 
 /// The maximum number of changed results that the terminal lists.
 const LIST_MAX: usize = 6;
+/// With more profiles, the terminal's table has a row for each of them, and not for each property.
+const PROFILES_MAX: usize = 12;
 
 /// Selects the details that the terminal shows after the summary.
 #[derive(Default)]
 pub struct CheckView {
     /// Show each single result and each search.
-    pub full: bool,
+    pub verbose: bool,
     /// Show the first counterexample to each of these properties.
     pub properties: Vec<String>,
     /// Show all counterexamples at this level of detail; only those to `properties` if any are given.
@@ -39,8 +42,9 @@ pub struct CheckView {
 /// Builds the document. `outcome` is that of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
     let sections = [
-        Section::new("definitions", "Definitions", definitions(check, view)).titled(false),
-        Section::new("properties", "Properties", overview(check, outcome, view)).titled(false),
+        Section::new("definitions", "Definitions", definitions(check)).titled(false),
+        Section::new("properties", "Properties", overview(check, view)).titled(false),
+        Section::new("extent", "What was searched", extent(check, outcome)).titled(false),
         Section::new(
             "counterexamples",
             "Counterexamples",
@@ -52,6 +56,12 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
     let stories = counterexample_texts(check, view)
         .into_iter()
         .map(|story| Section::new("", "", [story]));
+    let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
+    let next = view
+        .counterexample_command
+        .iter()
+        .filter(|_| shows_none)
+        .map(|command| Section::new("", "", [Block::next("see a counterexample", command)]));
     let mut data = json!(check);
     data["counterexample_command"] = json!(view.counterexample_command);
     Document {
@@ -60,7 +70,7 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         title: String::new(),
         scope: check.about.to_owned(),
         verdict: verdict(check, outcome),
-        sections: non_empty(sections.into_iter().chain(stories)),
+        sections: non_empty(chain!(sections, stories, next)),
         data,
     }
 }
@@ -73,14 +83,12 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
         scenarios.map(|name| Block::command("", &super::play_command(&folder.file(name))));
     let commands = Block::collapsed("A command for each counterexample", commands);
     let command = Block::command("The whole check:", &manifest.command);
-    let facts = Block::definitions([
-        ("isrlab", format!("version {VERSION}")),
-        ("files", manifest.files.join(", ")),
-    ]);
+    let facts = Block::definitions([("isrlab", format!("version {VERSION}"))]);
     document.sections.extend(non_empty([
         Section::new("play", "Watch in the browser", [commands]),
         Section::new("reproduce", "Reproduce", [command, facts]),
     ]));
+    document.link_files(&manifest.files);
     document.page()
 }
 
@@ -120,7 +128,7 @@ fn describe(result: &PropertyResult) -> String {
 fn shortened(mut lines: Vec<String>) -> Vec<String> {
     if lines.len() > LIST_MAX {
         let more = lines.split_off(LIST_MAX - 1).len();
-        lines.push(format!("--full shows {more} more."));
+        lines.push(format!("--verbose shows {more} more."));
     }
     lines
 }
@@ -181,7 +189,7 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
 }
 
 /// Defines the terms, and lists each glossary under its title.
-fn definitions(check: &Results, view: &CheckView) -> Vec<Block> {
+fn definitions(check: &Results) -> Vec<Block> {
     let block = |glossary: &Glossary| {
         let Glossary { title, entries, .. } = glossary;
         let width = entries.iter().map(|it| it.0.len()).fold(0, usize::max);
@@ -199,72 +207,140 @@ fn definitions(check: &Results, view: &CheckView) -> Vec<Block> {
             h3 { (title) }
             dl.facts { @for (name, meaning) in entries { dt { (name) } dd { (meaning) } } }
         };
-        if glossary.is_secondary && !view.full {
-            return Block::Rendered(String::new(), page);
+        let block = Block::Rendered(format!("{title}:\n{}\n", lines.join("\n")), page);
+        if glossary.is_secondary {
+            Block::verbose([block])
+        } else {
+            block
         }
-        Block::Rendered(format!("{title}\n{}\n", lines.join("\n")), page)
     };
-    let terms = (!check.terms.is_empty()).then(|| Block::note(&check.terms));
+    let terms = check.terms.iter().map(Block::note);
     chain!(terms, check.glossaries.iter().map(block)).collect()
 }
 
-/// Whether the table leaves a property to `--full`.
-fn is_omitted(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
+/// Whether the terminal's table has a property without `--verbose`.
+fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
     let name = &sentence.property;
-    let is_requested = view.full || view.properties.contains(name) || check.gate.requires(name);
+    if !view.properties.is_empty() {
+        // The summary names the other properties that fail.
+        return view.properties.contains(name) || check.gate.requires(name);
+    }
+    let is_secondary = check.expects_documented && check.secondary.contains(&name.as_str());
     let fails = check
         .matrix
         .iter()
         .any(|it| it.fails && it.property == *name);
-    check.expects_documented && check.secondary.contains(&name.as_str()) && !is_requested && !fails
+    !is_secondary || fails || check.gate.requires(name)
 }
 
-/// Returns the table of properties, and below it what was searched.
-fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
-    let (omitted, shown): (Vec<_>, Vec<_>) = check
-        .sentences
+/// Returns the table of properties. The terminal has a shorter one by default.
+fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
+    let table = |sentences: &[&Sentence]| {
+        let table = PropertyTable::new(check, sentences);
+        [
+            Block::Rendered(table.text(), table.render()),
+            Block::note(table.legend()),
+        ]
+    };
+    let all = check.sentences.iter().collect_vec();
+    let (shown, omitted): (Vec<_>, Vec<_>) = all
         .iter()
-        .partition(|it| is_omitted(it, check, view));
-    let table = PropertyTable::new(check, &shown);
-    let omitted = (!omitted.is_empty()).then(|| {
-        format!(
-            "--full adds {}.",
-            listed(omitted.iter().map(|it| &it.property))
-        )
-    });
-    let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
-    let mut extent = format!(
-        "Searched {} in {} (stateright).",
-        counted(states, "state"),
-        counted(check.reports.len(), "model"),
-    );
-    if check.expects_documented && outcome.exit_code() == ExitCode::Held {
-        extent += " With --profile, a violated guarantee exits 1.";
-    }
-    let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
-    let command =
-        (view.counterexample_command.iter().filter(|_| shows_none)).map(|command| why(command));
-    let notes = omitted
+        .copied()
+        .partition(|it| is_shown(it, check, view));
+    let profiles = check
+        .matrix
         .iter()
-        .chain(&check.searched)
-        .chain([&extent])
-        .map(Block::note);
-    [Block::Rendered(table.text(), table.render())]
-        .into_iter()
-        .chain(notes)
-        .chain(command)
-        .collect()
+        .map(|it| &it.profile)
+        .unique()
+        .collect_vec();
+    let has_conditions = check.matrix.iter().any(|it| it.condition.is_some());
+    let short = if profiles.len() > PROFILES_MAX && !has_conditions && view.properties.is_empty() {
+        vec![
+            profile_table(check, &profiles),
+            Block::note("--verbose shows all properties, and the limits of each search."),
+        ]
+    } else {
+        let more = (!omitted.is_empty()).then(|| {
+            Block::note(format!(
+                "The table has {} of the {} properties. --verbose shows all.",
+                shown.len(),
+                all.len()
+            ))
+        });
+        chain!(table(&shown), more).collect()
+    };
+    chain!(
+        short.into_iter().map(Block::brief),
+        [Block::verbose(table(&all))]
+    )
+    .collect()
 }
 
-/// Returns the command that shows a counterexample. In a long one, the last option gets its own line.
-fn why(command: &str) -> Block {
-    let line = format!("{command}  # why");
-    match line.rsplit_once(" --") {
-        Some((start, last)) if line.len() + 2 > WIDTH => {
-            Block::command("", &format!("{start} \\\n    --{last}"))
+/// Returns a table with a row for each profile, and one of its violations. One that fails the check comes first.
+fn profile_table(check: &Results, profiles: &[&String]) -> Block {
+    use isrlab_checker::Verdict::{Holds, Inconclusive, Violated};
+    let result = |profile: &str| {
+        let results = check
+            .matrix
+            .iter()
+            .filter(|it| it.profile == profile && it.kind != PropertyKind::Probe);
+        match results
+            .rev()
+            .max_by_key(|it| (it.fails && it.verdict == Violated, it.verdict))
+        {
+            Some(worst) if worst.verdict == Violated => {
+                let mark = if worst.fails {
+                    Mark::Failed
+                } else {
+                    Mark::Warning
+                };
+                format!(
+                    "{} violates \"{}\"",
+                    mark.symbol(),
+                    check.property(worst).statement
+                )
+            }
+            Some(worst) if worst.verdict == Inconclusive => {
+                "? the search did not finish".to_owned()
+            }
+            Some(worst) if worst.verdict == Holds => "no violation".to_owned(),
+            _ => "? nothing was tested".to_owned(),
         }
-        _ => Block::command("", &line),
-    }
+    };
+    TableBuilder::new("", profiles.iter().copied())
+        .text(check.profile_noun, |profile| profile.to_string())
+        .text("result", |profile| result(profile))
+        .build()
+}
+
+/// Says what was searched, and whether the check passed.
+fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
+    let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
+    let states = counted(states, "state");
+    let size = if check.reports.iter().all(|it| it.is_complete()) && outcome != Outcome::Bug {
+        format!("The search visited all {states}.")
+    } else {
+        format!("The search stopped early, after {states}.")
+    };
+    let has_violation = check
+        .matrix
+        .iter()
+        .any(|it| it.kind == PropertyKind::Guarantee && mark(it.verdict) == Mark::Failed);
+    let tally = match outcome.into() {
+        Mark::Warning
+            if has_violation && check.expects_documented && check.gate.allow.is_empty() =>
+        {
+            "Passed with a warning (!): these violations are known. They fail only if you select a --profile."
+        }
+        Mark::Warning => "Passed with a warning (!).",
+        Mark::Failed => "Failed.",
+        Mark::Inconclusive => "Incomplete.",
+        Mark::Ok | Mark::Unmarked => "Passed.",
+    };
+    vec![
+        Block::note(chain!(&check.searched, [&size]).join(" ")),
+        Block::note(tally),
+    ]
 }
 
 /// Lists the result of each property in each model.
@@ -283,7 +359,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
             }
         })
         .build();
-    if view.full {
+    if view.verbose {
         table
     } else {
         Block::collapsed("Each property in each model", [table])
@@ -308,7 +384,7 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
             .filter(|it| it.property == *name)
             .find_map(block);
         found.unwrap_or(Block::Note(format!(
-            "The search gave no counterexample to {name}."
+            "The search found no counterexample to {name}."
         )))
     };
     view.properties.iter().map(first).collect()
@@ -391,7 +467,7 @@ fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
         )
     }));
     let items = Block::items(unexercised);
-    if view.full {
+    if view.verbose {
         return vec![items, table, counts];
     }
     let counts = Block::collapsed("Actions taken and states tested", [counts]);

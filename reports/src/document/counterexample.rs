@@ -8,7 +8,7 @@ use maud::{Markup, html};
 
 use super::Block;
 use super::text::wrap;
-use crate::human::counted;
+use crate::human::capitalized;
 
 /// The level of detail of a counterexample as text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,25 +27,25 @@ pub enum Detail {
 /// Renders a heading, the steps and the conclusion as text.
 pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
     let ViolatedProperty { name, statement } = &trace.violated;
-    let length = counted(trace.steps.len().saturating_sub(1), "step");
-    let (heading, verdict) = if trace.holds {
-        (
-            format!("{name} holds; its worst case has {length}"),
-            "holds",
-        )
+    let heading = if trace.holds {
+        format!("The worst case of {name}, which holds")
     } else {
-        (format!("{name} violated after {length}"), "violated")
+        format!("Counterexample to {name}")
     };
     let mut text = wrap(&format!("{heading} ({})", trace.model), 0, 2);
+    // This level of detail goes into files, which have no table of properties.
+    if detail == Detail::States {
+        text += &wrap(&format!("The property: {statement}."), 2, 4);
+    }
     for step in trace.steps.iter().filter(|_| detail != Detail::Conclusion) {
-        text += &wrap(&format!("{:>2}. {}", step.number, step.action), 2, 6);
+        let action = capitalized(step.action.trim_end_matches('.'));
+        text += &wrap(&format!("{:>2}. {action}.", step.number), 2, 6);
         text.extend(
             variables(step, detail)
                 .iter()
                 .map(|line| format!("        {line}\n")),
         );
     }
-    text += &wrap(&format!("{verdict}: {statement}"), 2, 4);
     text.extend(trace.conclusion.iter().map(|line| {
         if line.starts_with(COMMAND_MARK) {
             format!("  {line}\n")

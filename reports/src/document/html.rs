@@ -3,28 +3,40 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use isrlab_runner::VERSION;
+use isrlab_runner::folder::REPORT_FILE;
 use itertools::Itertools;
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
 use super::{Block, Cell, Document, Item, Mark, Section, Table, Verdict};
-use crate::figure::Figure;
+use crate::figure::{self, Figure};
 
+/// The width in pixels of the drawing that a narrow screen gets.
+const PHONE_WIDTH: f64 = 370.0;
 const STYLE: &str = include_str!("../../assets/page.css");
-/// The script of every page: copy buttons and collapsed parts.
+/// The script of every page: copy buttons, collapsed parts, and the values of figures.
 pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
 
 impl Document {
+    /// Adds a section to the page, with links to these files in the page's folder.
+    pub fn link_files<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
+        let names = names.into_iter().filter(|name| *name != REPORT_FILE);
+        let links = html! { ul.files { @for name in names.sorted() { li { a href=(relative_url(name)) { (name) } } } } };
+        let blocks = [Block::Rendered(String::new(), links)];
+        self.sections.push(Section::new("files", "Files", blocks));
+    }
+
     /// Renders the document as a complete HTML page.
     pub fn page(&self) -> String {
-        let sections = self
+        let (introduction, sections): (Vec<_>, Vec<_>) = self
             .sections
             .iter()
             .filter(|section| !section.id.is_empty())
-            .collect_vec();
+            .partition(|section| section.id == super::INTRODUCTION);
         let main = html! {
             h1 { (self.name) }
             p.subtitle { @if !self.title.is_empty() { (self.title) " · " } (self.scope) }
+            @for section in &introduction { @for block in &section.blocks { (block) } }
             (self.verdict.markup())
             @for section in &sections {
                 section id=(section.id) aria-labelledby={ (section.id) "-heading" } {
@@ -118,6 +130,18 @@ impl PageTemplate<'_> {
     }
 }
 
+/// Percent-encodes a relative path.
+fn relative_url(path: &str) -> String {
+    let encoded = path.bytes().map(|byte| {
+        if byte.is_ascii_alphanumeric() || b"-._/".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    });
+    encoded.collect()
+}
+
 fn policy(scripts: &[&str]) -> String {
     let hashes = scripts.iter().map(|script| {
         format!(
@@ -134,11 +158,21 @@ fn policy(scripts: &[&str]) -> String {
 impl From<&Figure> for Block {
     fn from(figure: &Figure) -> Block {
         let text = format!("{}. {}", figure.title, figure.caption.join(" "));
-        let svg = BASE64_STANDARD.encode(figure.svg_file().1);
-        Block::Rendered(
-            String::new(),
-            html! { figure data-figure=(figure.name) { img alt=(text) src={ "data:image/svg+xml;base64," (svg) }; } },
-        )
+        let drawings = [PHONE_WIDTH, figure::WIDTH].map(|width| figure.draw(width, figure.x_range));
+        let [narrow, wide] = drawings.each_ref().map(|it| {
+            format!(
+                "data:image/svg+xml;base64,{}",
+                BASE64_STANDARD.encode(&it.svg)
+            )
+        });
+        let hover = serde_json::json!({ "narrow": drawings[0].plots, "wide": drawings[1].plots, "tips": figure.tips() });
+        let markup = html! { figure data-figure=(figure.name) {
+            picture {
+                source media="(max-width: 560px)" srcset=(narrow);
+                img alt=(text) src=(wide) data-hover=(hover);
+            }
+        } };
+        Block::Rendered(String::new(), markup)
     }
 }
 
@@ -172,6 +206,8 @@ impl Render for Block {
             Block::Items(items) => ul.items { @for item in items { (item) } },
             Block::Rendered(_, markup) => (markup),
             Block::Collapsed(title, blocks) => details { summary { (title) } @for block in blocks { (block) } },
+            Block::Verbose(blocks) => { @for block in blocks { (block) } },
+            Block::Brief(_) => {},
         } }
     }
 }

@@ -37,6 +37,7 @@ pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
         page.sections
             .insert(0, Section::new("timeline", "Timeline", blocks));
     }
+    page.link_files(files.iter().map(|(name, _)| name));
     files.push((
         isrlab_runner::folder::REPORT_FILE.to_owned(),
         page.page().into_bytes(),

@@ -93,6 +93,9 @@ pub struct Verdict {
     pub remarks: Vec<String>,
 }
 
+/// The id of the section that defines the terms of the verdict, and so precedes it.
+const INTRODUCTION: &str = "question";
+
 /// A titled part of a document.
 pub struct Section {
     /// The anchor in HTML. A section without one is not on the page.
@@ -118,9 +121,12 @@ impl Section {
         }
     }
 
-    /// Omits the section from terminal text.
-    fn on_page(self) -> Self {
-        Section::new(self.id, &self.title, [Block::on_page(self.blocks)])
+    /// Shows the section on the page, and in the terminal only with `--verbose`.
+    fn verbose(mut self) -> Self {
+        if !self.blocks.is_empty() {
+            self.blocks = vec![Block::Verbose(self.blocks)];
+        }
+        self
     }
 
     /// Decides whether terminal text has the title.
@@ -147,6 +153,10 @@ enum Block {
     Rendered(String, Markup),
     /// A title and its content. Collapsed in HTML, omitted from terminal text.
     Collapsed(String, Vec<Block>),
+    /// Details. The page has them, and the terminal only with `--verbose`.
+    Verbose(Vec<Block>),
+    /// A short substitute for details. Only the terminal has it, and not with `--verbose`.
+    Brief(Box<Block>),
 }
 
 impl Block {
@@ -191,6 +201,23 @@ impl Block {
         )
     }
 
+    fn verbose(blocks: impl IntoIterator<Item = Block>) -> Self {
+        Block::Verbose(blocks.into_iter().filter(|it| !it.is_empty()).collect())
+    }
+
+    fn brief(block: Block) -> Self {
+        Block::Brief(Box::new(block))
+    }
+
+    /// Suggests a command in the terminal: `Next, PURPOSE: COMMAND`. The command is never wrapped.
+    fn next(purpose: &str, command: &str) -> Self {
+        let mut line = format!("Next, {purpose}: {command}");
+        if line.chars().count() > text::WIDTH {
+            line = format!("Next, {purpose}:\n  {command}");
+        }
+        Block::Rendered(line + "\n", Markup::default())
+    }
+
     fn collapsed(title: impl Into<String>, blocks: impl IntoIterator<Item = Block>) -> Self {
         Block::Collapsed(title.into(), blocks.into_iter().collect())
     }
@@ -201,7 +228,10 @@ impl Block {
             Block::Table(table) => table.row_count() == 0,
             Block::Items(items) => items.is_empty(),
             Block::Rendered(text, markup) => text.is_empty() && markup.0.is_empty(),
-            Block::Collapsed(_, blocks) => blocks.iter().all(Block::is_empty),
+            Block::Collapsed(_, blocks) | Block::Verbose(blocks) => {
+                blocks.iter().all(Block::is_empty)
+            }
+            Block::Brief(block) => block.is_empty(),
         }
     }
 }
@@ -227,11 +257,12 @@ impl Item {
 }
 
 impl Document {
-    /// Returns `data`, with the headline and remarks of the verdict added.
+    /// Returns `data`, with the headline and remarks of the verdict, and the terminal text.
     pub fn json(&self) -> Value {
         let mut data = self.data.clone();
         data["verdict"] = self.verdict.headline.as_str().into();
         data["remarks"] = self.verdict.remarks.clone().into();
+        data["text"] = self.text().into();
         data
     }
 }

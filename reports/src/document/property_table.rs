@@ -22,6 +22,7 @@ const RESULT_WIDTH: usize = 10;
 const LIST_WIDTH: usize = 24;
 /// More profiles without a violation are only counted.
 const PASSING_RULES_MAX: usize = 12;
+const NOT_APPLICABLE: &str = "–";
 const GAP: &str = "  ";
 
 pub(crate) struct PropertyTable {
@@ -61,7 +62,7 @@ impl Entry {
         let is_wanted =
             |it: &&ProfileResult| it.profile == profile && it.condition.as_deref() == condition;
         let Some(result) = sentence.results.iter().find(is_wanted) else {
-            return Entry::plain("–".to_owned());
+            return Entry::plain(NOT_APPLICABLE.to_owned());
         };
         let (mark, text) = match result.verdict {
             Verdict::NotTested => (Mark::Inconclusive, "not tested"),
@@ -96,6 +97,24 @@ impl Entry {
     }
 }
 
+impl Row {
+    fn sentence_lines(&self, width: usize) -> Vec<String> {
+        let options = Options::new(width).subsequent_indent(GAP);
+        wrapped_lines(&format!("{}: {}", self.name, self.sentence), options)
+    }
+
+    fn result_lines(&self, widths: &[usize]) -> Vec<String> {
+        let lines = self.lines.iter().flat_map(|entries| {
+            let columns = entries
+                .iter()
+                .zip(widths)
+                .map(|(it, &width)| it.lines(width));
+            side_by_side(&columns.collect_vec(), widths)
+        });
+        lines.collect()
+    }
+}
+
 impl PropertyTable {
     pub(crate) fn new(check: &Results, sentences: &[&Sentence]) -> Self {
         let results = || sentences.iter().flat_map(|it| &it.results);
@@ -122,9 +141,12 @@ impl PropertyTable {
             profiles.iter().map(title).collect()
         } else {
             let names = conditions.iter().map(|it| it.unwrap_or("result"));
-            let names = lists_profiles.then_some("profile").into_iter().chain(names);
+            let names = lists_profiles
+                .then_some(check.profile_noun)
+                .into_iter()
+                .chain(names);
             names
-                .map(|name| name.split_inclusive(['-', '+']).map_into().collect())
+                .map(|name| name.split_inclusive('+').map_into().collect())
                 .collect()
         };
         let row = |sentence: &Sentence| {
@@ -174,15 +196,12 @@ impl PropertyTable {
             }
         };
         let groups = [
-            ("Guarantees", PropertyKind::Guarantee),
+            ("Guarantees (should hold)", PropertyKind::Guarantee),
             (
-                "Allowed losses, which fail only with --strict",
+                "Allowed losses (fail only with --strict)",
                 PropertyKind::AllowedLoss,
             ),
-            (
-                "Probes, which exit 1 only with --require",
-                PropertyKind::Probe,
-            ),
+            ("Probes (only questions)", PropertyKind::Probe),
         ]
         .map(|(heading, kind)| {
             (
@@ -206,11 +225,42 @@ impl PropertyTable {
         }
     }
 
+    /// Explains the marks that the table has.
+    pub(crate) fn legend(&self) -> String {
+        let rows = self.groups.iter().flat_map(|(_, rows)| rows);
+        let results = rows
+            .flat_map(|row| &row.lines)
+            .flat_map(|line| &line[usize::from(self.lists_profiles)..])
+            .collect_vec();
+        let meanings = [
+            (Some(Mark::Ok), "holds in every run"),
+            (Some(Mark::Failed), "is violated in some run"),
+            (Some(Mark::Warning), "is violated, but allowed"),
+            (Some(Mark::Inconclusive), "is not decided"),
+            (None, "does not apply"),
+        ];
+        let marks = meanings
+            .into_iter()
+            .filter(|(mark, _)| results.iter().any(|it| it.mark == *mark))
+            .map(|(mark, meaning)| {
+                format!("{} {meaning}.", mark.map_or(NOT_APPLICABLE, Mark::symbol))
+            });
+        let has_value = results
+            .iter()
+            .any(|it| it.text.starts_with(|c: char| c.is_ascii_digit()));
+        marks
+            .chain(has_value.then(|| "A value beside a mark is the worst case.".to_owned()))
+            .join(" ")
+    }
+
     /// Renders the table for a terminal.
     pub(crate) fn text(&self) -> String {
         let widths = (0..self.titles.len())
             .map(|it| self.width(it))
             .collect_vec();
+        if self.lists_profiles {
+            return self.stacked_text(&widths);
+        }
         let results_width: usize = widths.iter().map(|width| width + GAP.len()).sum();
         let left = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
         let mut lines = Vec::new();
@@ -225,16 +275,25 @@ impl PropertyTable {
                 lines.push(heading);
             }
             for row in rows {
-                let options = Options::new(left).subsequent_indent(GAP);
-                let sentence = wrapped_lines(&format!("{}: {}", row.name, row.sentence), options);
-                let results = row.lines.iter().flat_map(|entries| {
-                    let columns = entries
-                        .iter()
-                        .zip(&widths)
-                        .map(|(it, &width)| it.lines(width));
-                    side_by_side(&columns.collect_vec(), &widths)
-                });
-                lines.extend(side_by_side(&[sentence, results.collect()], &[left, 0]));
+                lines.extend(side_by_side(
+                    &[row.sentence_lines(left), row.result_lines(&widths)],
+                    &[left, 0],
+                ));
+            }
+        }
+        lines.join("\n") + "\n"
+    }
+
+    /// Renders each sentence above its results, which leaves the whole width to the columns.
+    fn stacked_text(&self, widths: &[usize]) -> String {
+        let indented = |lines: Vec<String>| lines.into_iter().map(|line| format!("{GAP}{line}"));
+        let mut lines = Vec::new();
+        for (heading, rows) in &self.groups {
+            lines.push(format!("{:─<WIDTH$}", format!("{heading} ")));
+            lines.extend(indented(side_by_side(&self.titles, widths)));
+            for row in rows {
+                lines.extend(row.sentence_lines(WIDTH));
+                lines.extend(indented(row.result_lines(widths)));
             }
         }
         lines.join("\n") + "\n"
@@ -286,7 +345,7 @@ impl Render for PropertyTable {
                     @if index == 0 {
                         th scope="row" rowspan=(row.lines.len()) { code { (row.name) } " " (row.sentence) }
                     }
-                    @for entry in entries { td {
+                    @for (entry, title) in entries.iter().zip(&self.titles) { td data-head=(title.join(" ")) {
                         @if let Some(mark) = entry.mark { (mark) " " }
                         (entry.text)
                         @if let Some(index) = entry.counterexample { " " a href={ "#trace-" (index) } { "(example)" } }

@@ -24,13 +24,14 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             };
             format!("It also fails with {failed} of {tried} other seeds.{warning}")
         });
-    let cut = (!shrunk.is_complete)
-        .then(|| "The search ended early. Shrink the result again to continue.".to_owned());
+    let cut = (!shrunk.is_complete).then(|| {
+        "The search ended early. Pass the result to `isrlab shrink` to continue.".to_owned()
+    });
     let remarks = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];
     let file_blocks = [
         Block::definitions([
             ("scenario", scenario.to_string()),
-            ("story and sequence diagram", page.to_string()),
+            ("steps and sequence diagram", page.to_string()),
         ]),
         Block::command(
             "Replay it:",
@@ -46,7 +47,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         name: shrunk.scenario.name().to_owned(),
         title: shrunk.scenario.title().to_owned(),
         scope: format!(
-            "shrunk under {} in {}",
+            "minimised under {} in {}",
             shrunk.profile.name(),
             counted(shrunk.runs, "run")
         ),
@@ -60,7 +61,11 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             remarks: remarks.into_iter().flatten().collect(),
         },
         sections: vec![
-            Section::new("story", "Story", story.paragraphs.iter().map(Block::text)),
+            Section::new(
+                "story",
+                "What happened",
+                story.paragraphs.iter().map(Block::text),
+            ),
             Section::new("files", "Files", file_blocks),
         ],
         data: json!({

@@ -7,7 +7,7 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use super::table::Column;
-use super::{Block, Document, Section, Table};
+use super::{Block, Document, INTRODUCTION, Section, Table};
 
 /// The maximum line width. Only commands, names and paths may exceed it.
 pub(super) const WIDTH: usize = 100;
@@ -17,29 +17,46 @@ const WRAPPED_WIDTH_MIN: usize = 20;
 impl Document {
     /// Renders the document for a terminal of 100 columns.
     pub fn text(&self) -> String {
+        self.terminal_text(false)
+    }
+
+    /// Like [`text`](Self::text), with the details that `--verbose` adds.
+    pub fn verbose_text(&self) -> String {
+        self.terminal_text(true)
+    }
+
+    fn terminal_text(&self, is_verbose: bool) -> String {
         let verdict = &self.verdict;
-        let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2) + "\n";
+        let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2);
+        let (first, others): (Vec<_>, Vec<_>) =
+            self.sections.iter().partition(|it| it.id == INTRODUCTION);
+        out.extend(first.iter().map(|it| section(it, is_verbose)));
+        out += "\n";
         out += &wrap(
             format!("{} {}", verdict.mark.symbol(), verdict.headline).trim_start(),
             0,
             2,
         );
-        out.extend(verdict.remarks.iter().map(|remark| wrap(remark, 2, 4)));
-        out.extend(self.sections.iter().map(section));
+        out.extend(verdict.remarks.iter().map(|remark| wrap(remark, 2, 2)));
+        out.extend(others.iter().map(|it| section(it, is_verbose)));
         out
     }
 }
 
-fn section(section: &Section) -> String {
-    match section.blocks.iter().map(block).join("") {
+fn section(section: &Section, is_verbose: bool) -> String {
+    match blocks(&section.blocks, is_verbose) {
         text if text.is_empty() => text,
         text if section.has_title_in_text => format!("\n{}\n{text}", section.title),
         text => format!("\n{text}"),
     }
 }
 
-fn block(block: &Block) -> String {
-    match block {
+fn blocks(all: &[Block], is_verbose: bool) -> String {
+    all.iter().map(|it| block(it, is_verbose)).join("")
+}
+
+fn block(content: &Block, is_verbose: bool) -> String {
+    match content {
         Block::Text(text) => wrap(text, 2, 2),
         Block::Note(text) => wrap(text, 0, 0),
         Block::Table(content) => table(content),
@@ -61,7 +78,9 @@ fn block(block: &Block) -> String {
             out
         }
         Block::Rendered(text, _) => text.clone(),
-        Block::Collapsed(..) => String::new(),
+        Block::Verbose(details) if is_verbose => blocks(details, is_verbose),
+        Block::Brief(substitute) if !is_verbose => block(substitute, is_verbose),
+        Block::Collapsed(..) | Block::Verbose(_) | Block::Brief(_) => String::new(),
     }
 }
 
@@ -121,9 +140,11 @@ impl WrappedColumn {
             .iter()
             .map(|cell| lines(&cell.text))
             .collect_vec();
+        let header_width =
+            (widest(&rows)..WIDTH).find(|&width| header_lines(&column.title, width).count() <= 2);
         rows.insert(
             0,
-            header_lines(&column.title, widest(&rows))
+            header_lines(&column.title, header_width.unwrap_or(WIDTH))
                 .flat_map(|line| lines(&line))
                 .collect(),
         );

@@ -13,13 +13,17 @@ use kuva::prelude::{
 use kuva::render::render::{Primitive, Scene, TextAnchor, render_legend_at, render_multiple};
 use serde::Serialize;
 
-use super::model::{ALL, Data, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span, extent};
+use super::model::{
+    ALL, ColourBar, Data, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span, extent,
+};
 use super::reduce::{clipped, envelope};
 use super::scale::Scale;
 use crate::human;
 
 /// 180 mm, the text width of a printed page.
-const WIDTH: f64 = 680.0;
+pub(crate) const WIDTH: f64 = 680.0;
+/// A narrower figure has its panels below each other, and no legends beside them.
+const COLUMNS_WIDTH_MIN: f64 = 480.0;
 const PADDING: f64 = 10.0;
 const FONT_SIZE: u32 = 10;
 /// The mean width of a character, in font sizes. It is generous, because the reader's font is unknown.
@@ -35,7 +39,10 @@ const LIMIT_DASH: &str = "4 3";
 /// An SVG document, and the place of its x axis.
 #[derive(Serialize)]
 pub struct Drawing {
-    svg: String,
+    pub(crate) svg: String,
+    /// The left edge, top edge, width and height of each row's plot, panel by panel.
+    #[serde(skip)]
+    pub(crate) plots: Vec<[f64; 4]>,
     /// The margins beside the x axis, as shares of a panel's width.
     left: f64,
     right: f64,
@@ -43,9 +50,9 @@ pub struct Drawing {
     range: Span,
 }
 
-/// Returns the colour of a heat map for a share from 0 to 1.
-pub(crate) fn heat(share: f64) -> String {
-    ColorMap::Blues.map(0.1 + 0.9 * share)
+/// Returns the colour of a heat map for a fraction from 0 to 1.
+pub(crate) fn heat(fraction: f64) -> String {
+    ColorMap::Blues.map(0.1 + 0.9 * fraction)
 }
 
 impl Figure {
@@ -54,13 +61,21 @@ impl Figure {
         (format!("{}.svg", self.name), self.draw(WIDTH, ALL).svg)
     }
 
+    fn has_one_legend(&self, width: f64) -> bool {
+        self.title.is_empty() || !self.legend_title.is_empty() || width < COLUMNS_WIDTH_MIN
+    }
+
     /// Draws the part within a range of x, or the whole figure if that part is empty. `width` is in pixels, at least 320.
     pub fn draw(&self, width: f64, (from, to): Span) -> Drawing {
         let x = Some((from.max(self.x_range.0), to.min(self.x_range.1)));
         let x = x.filter(|x| x.1 - x.0 >= 1e-3).unwrap_or(self.x_range);
         let width = width.clamp(320.0, 4_000.0);
         let is_strip = self.title.is_empty();
-        let columns = self.columns.min(self.panels.len()).max(1);
+        let columns = if width < COLUMNS_WIDTH_MIN {
+            1
+        } else {
+            self.columns.min(self.panels.len()).max(1)
+        };
         let rows = || self.panels.iter().flat_map(|panel| &panel.rows);
         let extents = rows().map(|row| (row, row.extent(x))).collect();
         let mut sheet = Sheet {
@@ -74,6 +89,7 @@ impl Figure {
             right: 0.0,
             y: 0.0,
             has_envelope: false,
+            plots: Vec::new(),
         };
         let series = rows()
             .flat_map(|row| &row.series)
@@ -84,19 +100,24 @@ impl Figure {
         sheet.left =
             (extent(ticks.map(|it| text_width(&it.1))).1 + 2.0 * PADDING).min(0.35 * panel_width);
         sheet.right = 2.0 * PADDING;
-        if is_strip {
+        if self.has_one_legend(width) {
             legend.extend(lines);
         } else {
             let names = lines
                 .iter()
                 .map(|it| text_width(&it.name) + SYMBOL_WIDTH + PADDING);
             sheet.right = names.fold(sheet.right, f64::max).min(0.35 * panel_width);
+        }
+        if !is_strip {
             sheet.y = 4.0;
             sheet.paragraph(&self.title, 13);
         }
         let fault = Series::new("fault", FAULT_COLOUR, Data::Spans(ALL, Vec::new()));
         if self.panels.iter().any(|it| !it.faults.is_empty()) {
             legend.push(&fault);
+        }
+        if let Some(bar) = &self.colour_bar {
+            sheet.colour_bar(bar);
         }
         sheet.legend(self.legend.iter().chain(legend));
         sheet.width = panel_width;
@@ -107,7 +128,7 @@ impl Figure {
         sheet.origin = 0.0;
         sheet.width = width;
         if !is_strip {
-            let note = "A line that changes too fast follows its maxima, and is shaded down to its minima.";
+            let note = "Shading below a line: the range from minimum to maximum.";
             let sentences = self.caption.iter().map(String::as_str);
             sheet.y += 6.0;
             sheet.paragraph(
@@ -143,6 +164,7 @@ impl Figure {
             left: sheet.left / panel_width,
             right: sheet.right / panel_width,
             range: x,
+            plots: sheet.plots,
         }
     }
 }
@@ -186,6 +208,8 @@ struct Sheet<'a> {
     /// The top of the free space.
     y: f64,
     has_envelope: bool,
+    /// See [`Drawing::plots`].
+    plots: Vec<[f64; 4]>,
 }
 
 impl Sheet<'_> {
@@ -253,30 +277,119 @@ impl Sheet<'_> {
         }
     }
 
-    /// Writes texts in one line, each centred on its position. Returns those that had no room.
-    fn labels<'a>(&mut self, labels: Vec<(f64, &'a String)>) -> Vec<(f64, &'a String)> {
-        let (mut free, mut omitted) = (0.0, Vec::new());
-        self.y += LINE_HEIGHT;
-        for (x, text) in labels {
-            let half = text_width(text) / 2.0;
-            let x = x.max(half).min(self.width - half);
-            if x - half < free {
-                omitted.push((x, text));
+    /// Draws a rectangle from its top left corner and its size. `stroke` is the colour and width of its border.
+    fn rectangle(
+        &mut self,
+        (x, y): Point,
+        (width, height): Point,
+        fill: &str,
+        stroke: Option<(&str, f64)>,
+    ) {
+        self.scene.add(Primitive::Rect {
+            x: self.origin + x,
+            y,
+            width,
+            height,
+            fill: fill.into(),
+            stroke: stroke.map(|it| it.0.into()),
+            stroke_width: stroke.map(|it| it.1),
+            opacity: None,
+        });
+    }
+
+    /// Draws a border that is visible on light and dark colours.
+    fn frame(&mut self, corner: Point, size: Point) {
+        for stroke in [("white", 4.0), (INK, 2.0)] {
+            self.rectangle(corner, size, "none", Some(stroke));
+        }
+    }
+
+    /// Draws one row of ticks, given in pixels. It wraps labels at `label_width`, and skips those that have no room.
+    fn ticks<'a>(&mut self, ticks: impl Iterator<Item = (f64, &'a String)>, label_width: f64) {
+        let (top, mut free) = (self.y, 0.0);
+        let ticks = Vec::from_iter(ticks.map(|it| (it.0, wrapped(it.1, label_width, FONT_SIZE))));
+        // Each label gets the room of the widest, so that even ticks are skipped evenly.
+        let room = extent(ticks.iter().flat_map(|it| &it.1).map(|it| text_width(it))).1 + 7.0;
+        for (tick, lines) in ticks {
+            let half = extent(lines.iter().map(|it| text_width(it))).1 / 2.0;
+            let x = tick.max(half).min(self.width - half);
+            if x < free {
                 continue;
             }
-            self.text(
-                (x, self.y),
-                wrapped(text, self.width, FONT_SIZE).join(" "),
-                FONT_SIZE,
-                TextAnchor::Middle,
-                INK,
-            );
-            free = x + half + 5.0;
+            free = x + room;
+            self.rectangle((tick - 0.5, top), (1.0, 3.0), GREY, None);
+            for (number, line) in (1..).zip(lines) {
+                let y = top + f64::from(number) * LINE_HEIGHT;
+                self.text((x, y), line, FONT_SIZE, TextAnchor::Middle, INK);
+                self.y = self.y.max(y);
+            }
         }
-        omitted
+    }
+
+    fn colour_bar(&mut self, bar: &ColourBar) {
+        const STEPS: u32 = 65;
+        const SIZE: Point = (260.0, 10.0);
+        self.y += 5.0;
+        self.paragraph(&bar.title, FONT_SIZE);
+        self.y += 5.0;
+        // Each step reaches the right end, so that no seams show between them.
+        for step in 0..STEPS {
+            let x = SIZE.0 * f64::from(step) / f64::from(STEPS);
+            let colour = heat(f64::from(step) / f64::from(STEPS - 1));
+            self.rectangle((PADDING + x, self.y), (SIZE.0 - x, SIZE.1), &colour, None);
+        }
+        self.y += SIZE.1;
+        self.ticks(
+            bar.ticks.iter().map(|it| (PADDING + SIZE.0 * it.0, &it.1)),
+            self.width,
+        );
+    }
+
+    /// Draws the numbers and the frame of a heat map. It shows numbers only if those of all panels fit.
+    fn cell_marks(&mut self, row: &Row, height: f64) {
+        let width = self.x_of(1.0) - self.x_of(0.0);
+        let is_long = |it: &Series| matches!(&it.data, Data::Cell { text, .. } if 0.9 * text_width(text) + 3.0 > width);
+        let has_numbers = self.figure.colour_bar.is_some()
+            && height >= 10.0
+            && !self.extents.iter().flat_map(|it| &it.0.series).any(is_long);
+        for series in &row.series {
+            let Data::Cell {
+                at,
+                text,
+                is_dark,
+                is_marked,
+                ..
+            } = &series.data
+            else {
+                continue;
+            };
+            let (x, y) = (self.x_of(at.0), self.y + (at.1 + 0.5) * height);
+            if *is_marked {
+                self.frame((x - width / 2.0, y - height / 2.0), (width, height));
+            }
+            // The mark of a violation is always drawn.
+            let (text, baseline) = match text {
+                _ if has_numbers => (text.as_str(), y + 3.0),
+                _ if text.ends_with('*') => ("*", y + 5.0),
+                _ => continue,
+            };
+            let colour = if *is_dark { "white" } else { INK };
+            self.text(
+                (x, baseline),
+                text.into(),
+                FONT_SIZE - 1,
+                TextAnchor::Middle,
+                colour,
+            );
+        }
     }
 
     fn legend<'a>(&mut self, series: impl Iterator<Item = &'a Series>) {
+        let title = &self.figure.legend_title;
+        if !title.is_empty() {
+            self.y += 5.0;
+            self.paragraph(&format!("{title}:"), FONT_SIZE);
+        }
         let mut x = None;
         for series in series.unique_by(|it| &it.name) {
             let width = SYMBOL_WIDTH + text_width(&series.name) + 4.0;
@@ -286,8 +399,15 @@ impl Sheet<'_> {
                 self.y += LINE_HEIGHT + 3.0;
                 PADDING / 2.0
             });
-            self.legend_entry((at, self.y - 9.0), self.width, series);
-            x = Some(at + width);
+            let height = self.legend_entry((at, self.y - 9.0), self.width, series);
+            if let Data::Cell {
+                is_marked: true, ..
+            } = series.data
+            {
+                self.frame((at + 6.0, self.y - 9.0), (10.0, 10.0));
+            }
+            self.y += height - LINE_HEIGHT;
+            x = Some(at + width + if title.is_empty() { 0.0 } else { PADDING });
         }
     }
 
@@ -416,7 +536,11 @@ impl Sheet<'_> {
                 .last()
                 .is_some_and(|it| std::ptr::eq(it, panel))
         {
-            for line in wrapped(&figure.x_title, self.plot_width(), FONT_SIZE) {
+            for line in wrapped(
+                &figure.x_title,
+                self.plot_width() + 4.0 * PADDING,
+                FONT_SIZE,
+            ) {
                 self.y += LINE_HEIGHT;
                 self.text(
                     (self.x_of(from.midpoint(to)), self.y),
@@ -437,17 +561,14 @@ impl Sheet<'_> {
             && let peak = row.extent(self.x).1
             && peak > range.1
         {
-            let format: human::Format = match row.y {
-                Scale::Time => human::duration,
-                Scale::Share => human::share,
-                _ => human::count,
-            };
-            title += &format!(" (cut off; up to {})", format(peak));
+            title += &format!(" (the peak of {} is off the scale)", row.y.label(peak));
         }
         self.y += if title.is_empty() { 2.0 } else { 5.0 };
         self.paragraph(&title, FONT_SIZE);
         self.y += 5.0;
         let top = self.y;
+        self.plots
+            .push([self.origin + self.left, top, self.plot_width(), row.height]);
         let has_lanes = matches!(row.y, Scale::Named(_));
         let [low, high] = [range.0, range.1].map(|y| row.y.position(y));
         // The padding keeps a line at 0 off the axis.
@@ -507,32 +628,9 @@ impl Sheet<'_> {
             elements.filter(|it| !matches!(it, Primitive::ClipStart { .. } | Primitive::ClipEnd)),
         );
         let mut legend_bottom = top;
-        let cell_width = self.x_of(1.0) - self.x_of(0.0);
-        let cell_height = row.height / (high - low);
-        let is_long = |it: &Series| matches!(&it.data, Data::Cell { text, .. } if text_width(text) > 1.15 * cell_width);
-        let texts_fit = cell_height >= 10.0 && !row.series.iter().any(is_long);
+        self.cell_marks(row, row.height / (high - low));
         for series in &row.series {
-            if let Data::Cell {
-                at, text, is_dark, ..
-            } = &series.data
-                && (texts_fit || text.ends_with('*'))
-                && !text.is_empty()
-            {
-                // The mark of a violation is always drawn.
-                let (text, baseline) = if texts_fit {
-                    (text.as_str(), 3.0)
-                } else {
-                    ("*", 5.0)
-                };
-                let at = (self.x_of(at.0), top + (at.1 + 0.5) * cell_height + baseline);
-                self.text(
-                    at,
-                    text.into(),
-                    FONT_SIZE - 1,
-                    TextAnchor::Middle,
-                    if *is_dark { "white" } else { INK },
-                );
-            } else if is_line(series) && !figure.title.is_empty() {
+            if is_line(series) && !figure.has_one_legend(self.scene.width) {
                 legend_bottom += self.legend_entry(
                     (self.width - self.right + 4.0, legend_bottom),
                     self.right - PADDING,
@@ -540,19 +638,44 @@ impl Sheet<'_> {
                 );
             }
         }
+        if row.labels_peak {
+            self.label_peak(row, (low, high));
+        }
         self.y += row.height;
         match &figure.x {
             _ if !is_last => {}
             Scale::Named(ticks) => {
-                let omitted =
-                    self.labels(ticks.iter().map(|it| (self.x_of(it.0), &it.1)).collect());
-                if (1..=ticks.len() / 2).contains(&omitted.len()) {
-                    self.labels(omitted);
-                }
+                let label_width = if figure.has_categories {
+                    0.85 * self.plot_width() / ticks.len() as f64 - 7.0
+                } else {
+                    self.width
+                };
+                let ticks = Vec::from_iter(ticks.iter().map(|it| (self.x_of(it.0), &it.1)));
+                self.ticks(ticks.into_iter(), label_width);
             }
             _ => self.y += LINE_HEIGHT,
         }
         self.y = self.y.max(legend_bottom);
+    }
+
+    /// Writes the highest visible value of a row's lines above its point.
+    fn label_peak(&mut self, row: &Row, (low, high): Span) {
+        let parts = row.series.iter().flat_map(|it| match &it.data {
+            Data::Line { parts, .. } => parts.as_slice(),
+            _ => &[],
+        });
+        let points = parts.flat_map(|part| clipped(part, self.x));
+        let Some((x, peak)) = points.reduce(|a, b| if b.1 > a.1 { b } else { a }) else {
+            return;
+        };
+        let text = format!("peak: {}", row.y.label(peak));
+        let half = text_width(&text) / 2.0;
+        let x = self
+            .x_of(x)
+            .max(self.left + half)
+            .min(self.width - self.right - half);
+        let y = self.y + row.height * (high - row.y.position(peak)) / (high - low);
+        self.text((x, y - 5.0), text, FONT_SIZE, TextAnchor::Middle, INK);
     }
 
     /// Converts the visible part of a series. `low` and `high` are the positions of the ends of the y axis.

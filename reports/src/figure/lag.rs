@@ -7,8 +7,8 @@ use isrlab_sim::protocol::formula::Formula;
 use isrlab_sim::summary::{LagCounts, ReaderSummary};
 use itertools::{Itertools, chain};
 
-use super::model::{BEHIND, Figure, LINES, Row, Series, VERMILION, steps};
-use super::replay;
+use super::model::{BEHIND, BLUE, Figure, Row, Series, VERMILION, steps};
+use super::replay::{self, BY_NAME, STYLES};
 use super::scale::Scale;
 use crate::human::{count, ms};
 use crate::run_log::{Details, LagPoint, LagSeries, RunDetails};
@@ -16,17 +16,8 @@ use crate::wording::is_main;
 
 /// The maximum number of single partitions whose backlog is drawn.
 const PARTITIONS_MAX: usize = 4;
-/// The second line has wide gaps, because it often lies on the first. The orange of [`LINES`] is too
-/// close to the backlog's colour.
-const STYLES: [(&str, &str); 7] = [
-    LINES[0],
-    (VERMILION, "4 7"),
-    LINES[2],
-    LINES[3],
-    LINES[7],
-    LINES[6],
-    LINES[5],
-];
+/// The second line has wide gaps, because it often lies on the first.
+const FIRST_STYLES: [(&str, &str); 2] = [(BLUE, ""), (VERMILION, "4 7")];
 
 pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let first = details.runs.first()?;
@@ -54,7 +45,8 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             ))
         },
     )?;
-    let gaps = "A line is absent while its formula reports no lag.";
+    figure.style_by_name(&chain!(FIRST_STYLES, STYLES.into_iter().rev()).collect_vec());
+    let gaps = "Each formula estimates it, and reports that as the lag. A gap in a line means that the formula reported nothing.";
     figure.caption.extend([BACKLOG, gaps].map(String::from));
     Some(figure)
 }
@@ -86,11 +78,10 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
     let backlog = backlog.map(|it| (ms(it.0), Some(it.1 as f64)));
     let backlog = Series::line("backlog", BEHIND, steps(backlog, end)).wide();
     let lines = |value: fn(&LagPoint) -> Option<f64>| {
-        let styled = drawn(reader).zip(STYLES.into_iter().cycle());
-        styled.filter_map(move |((formula, _), style)| {
+        drawn(reader).filter_map(move |(formula, _)| {
             let points = lag.formulas.get(formula.name())?.iter();
             let points = steps(points.map(|it| (ms(it.at_ns), value(it))), end);
-            Some(Series::line(formula.name(), style, points))
+            Some(Series::line(formula.name(), BY_NAME, points))
         })
     };
     // Rows with the same title share an axis, and another reader's backlog can be far larger.
@@ -118,15 +109,12 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
     ];
     if reader.partitions.len() > 1 {
         let worst = (reader.partitions.iter()).sorted_by_key(|it| Reverse(it.backlog.records_max));
-        let lines = worst
-            .zip(LINES)
-            .take(PARTITIONS_MAX)
-            .filter_map(|(it, colour)| {
-                let points = lag.partitions.get(&it.index)?.iter();
-                let points = steps(points.map(|it| (ms(it.0), Some(it.1 as f64))), end);
-                let name = run.log.layout.partitions[it.index].to_string();
-                Some(Series::line(&name, colour, points))
-            });
+        let lines = worst.take(PARTITIONS_MAX).filter_map(|it| {
+            let points = lag.partitions.get(&it.index)?.iter();
+            let points = steps(points.map(|it| (ms(it.0), Some(it.1 as f64))), end);
+            let name = run.log.layout.partitions[it.index].to_string();
+            Some(Series::line(&name, BY_NAME, points))
+        });
         let title = format!("partitions{of} with the highest backlog");
         rows.push(row(title, 60.0, lines.collect()));
     }

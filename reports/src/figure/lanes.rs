@@ -1,11 +1,15 @@
 //! A row with one *lane*, a horizontal strip, for each replica. It shows when the replica was in the ISR and when it led.
 
-use super::model::{Data, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
+use super::downtime::without;
+use super::model::{Data, GREY, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
 use super::scale::Scale;
 use crate::human::ms;
 use crate::run_log::PartitionHistory;
 
-/// Fills a lane during `spans`. `height` is a share of the lane.
+/// The colour of a replica outside the ISR, and of a partition that has one.
+pub(super) const OUT_OF_SYNC: &str = "#f0a860";
+
+/// Fills a lane during `spans`. `height` is a fraction of the lane.
 pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
     let middle = lane as f64;
     Series::new(
@@ -15,8 +19,16 @@ pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Ve
     )
 }
 
-/// `brokers` has the broker in each slot. The time without writes gets a lane of its own. `end` is in milliseconds.
-pub(crate) fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
+/// `brokers` has the broker in each slot, and `down` the periods in which it was down. The legend calls those `down_name`.
+///
+/// The periods of `trouble` get a lane with its name, if there are any. Times are milliseconds.
+pub(crate) fn lanes(
+    brokers: &[i32],
+    history: &PartitionHistory,
+    (down_name, down): (&str, &[Vec<Span>]),
+    (trouble_name, trouble): (&str, Vec<Span>),
+    end: f64,
+) -> Row {
     let (mut series, mut labels) = (Vec::new(), Vec::new());
     for (lane, (&broker, isr)) in brokers.iter().zip(&history.isr).enumerate() {
         let membership =
@@ -42,23 +54,25 @@ pub(crate) fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Ro
         };
         series.extend([
             bars("in the ISR", PALE_BLUE, lane, 0.8, membership(true)),
-            bars("out of the ISR", "#f0a860", lane, 0.8, membership(false)),
-            bars("leads", INK, lane, 0.16, leads),
-            bars("stale leader", RED, lane, 0.36, stale),
-            Series::new("left", RED, changes(false, Marker::Down, -0.25)),
-            Series::new("joined", "#004f7c", changes(true, Marker::Up, 0.25)),
+            bars("out of the ISR", OUT_OF_SYNC, lane, 0.8, membership(false)),
+            bars(down_name, GREY, lane, 0.52, down[lane].clone()),
+            bars("leader", INK, lane, 0.16, without(leads, &down[lane])),
+            bars("replaced, but acts as leader", "#aa3377", lane, 0.36, stale),
+            Series::new(
+                "leaves the ISR",
+                "#7a4100",
+                changes(false, Marker::Down, -0.25),
+            ),
+            Series::new("joins the ISR", "#004f7c", changes(true, Marker::Up, 0.25)),
         ]);
         labels.push(format!("broker {broker}"));
     }
-    let unwritable = Vec::from_iter(
-        history
-            .outages
-            .iter()
-            .map(|it| (ms(it.from_ns), ms(it.until_ns))),
-    );
-    if !unwritable.is_empty() {
-        series.push(bars("", RED, labels.len(), 0.8, unwritable));
-        labels.push("no writes".into());
+    if !trouble.is_empty() {
+        series.push(bars("", RED, labels.len(), 0.8, trouble));
+        labels.push(trouble_name.into());
     }
-    Row::new("", Scale::categories(labels), series)
+    Row {
+        height: 19.0 * labels.len() as f64,
+        ..Row::new("", Scale::categories(labels), series)
+    }
 }

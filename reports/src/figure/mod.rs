@@ -1,11 +1,14 @@
-//! Figures in three forms: rows over time, lines over a varied key, and heat maps.
+//! Figures in four forms: rows over time, a distribution, lines over a varied key, and heat maps.
 //!
 //! A [`Figure`] has panels, a panel has rows that share the x axis, and a row has series in data units.
 //! `chart.rs` draws it. To add a figure of a replay, write a function that builds its rows, and add it to [`figures`].
 
 mod chart;
+mod downtime;
+mod hover;
 mod lag;
 mod lanes;
+mod latency;
 mod model;
 mod overview;
 mod reduce;
@@ -16,6 +19,7 @@ mod timeline;
 mod timestamps;
 
 pub use chart::Drawing;
+pub(crate) use chart::WIDTH;
 use isrlab_runner::Results;
 pub use model::{Data, Figure, Marker, Panel, Point, Row, Series, Span};
 pub use overview::slider;
@@ -24,21 +28,22 @@ pub use timeline::observed;
 use crate::grid::Grid;
 use crate::run_log::Details;
 
-/// Builds the figures that have data: those over time, and those over the varied keys.
+/// Builds the figures that have data: those of a replay, and those over the varied keys.
 pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
     let plan = &results.plan;
-    let over_time = [
+    let of_replay = [
         overview::figure,
         timeline::figure,
         lag::figure,
         timestamps::figure,
+        latency::figure,
     ];
 
-    let mut figures = Vec::from_iter(over_time.iter().filter_map(|figure| figure(details)));
+    let mut figures = Vec::from_iter(of_replay.iter().filter_map(|figure| figure(details)));
     let mut seeds = crate::human::seeds(plan.seeds.first, plan.seeds.count);
     if !figures.is_empty() && plan.seeds.count > 1 {
         seeds = format!(
-            "seed {} (the worst of {})",
+            "seed {} (of {} seeds, the one with the worst result)",
             details.runs[0].record.seed, plan.seeds.count
         );
     }

@@ -45,12 +45,25 @@ pub struct Figure {
     pub x_range: Span,
     /// Entries in addition to those of the named series. Only the kind of their data matters.
     pub legend: Vec<Series>,
+    /// What the lines stand for. With a title, one legend names the lines of all panels. Without
+    /// one, each row names its own.
+    pub(crate) legend_title: String,
+    pub(crate) colour_bar: Option<ColourBar>,
+    /// Whether the x axis has names, not numbers. Crowded names are wrapped, and crowded numbers are skipped.
+    pub(crate) has_categories: bool,
     /// The maximum number of panels side by side; 0 is like 1.
     pub(crate) columns: usize,
     /// From left to right, and then from top to bottom.
     pub panels: Vec<Panel>,
     /// Sentences.
-    pub(crate) caption: Vec<String>,
+    pub caption: Vec<String>,
+}
+
+/// The key to the colours of a heat map.
+pub(crate) struct ColourBar {
+    pub title: String,
+    /// The position of each tick, from 0 to 1, and its label.
+    pub ticks: Vec<(f64, String)>,
 }
 
 /// One run, partition or profile.
@@ -61,7 +74,7 @@ pub struct Panel {
     /// The result in a few words.
     pub(crate) summary: String,
     /// The name and the times of each fault. They are shaded in all rows.
-    pub(crate) faults: Vec<(String, Vec<Span>)>,
+    pub faults: Vec<(String, Vec<Span>)>,
     /// From top to bottom. They share the x axis.
     pub rows: Vec<Row>,
 }
@@ -79,6 +92,8 @@ pub struct Row {
     pub(crate) includes: Span,
     /// Higher values are cut off, so that they do not flatten the others.
     pub(crate) cap: f64,
+    /// Whether the highest point of its lines is labelled with its value.
+    pub(crate) labels_peak: bool,
     /// From back to front.
     pub series: Vec<Series>,
 }
@@ -89,7 +104,7 @@ pub struct Series {
     /// Empty if it has no entry in a legend.
     pub name: String,
     /// `#rrggbb`.
-    pub(crate) colour: String,
+    pub colour: String,
     /// The shape and its coordinates.
     pub data: Data,
 }
@@ -124,6 +139,8 @@ pub enum Data {
         text: String,
         /// Whether the label must be white to be readable.
         is_dark: bool,
+        /// Whether it has a frame, because the scenario has these values without a sweep.
+        is_marked: bool,
     },
 }
 
@@ -187,6 +204,7 @@ impl Row {
             y,
             includes: (0.0, 0.0),
             cap: f64::INFINITY,
+            labels_peak: false,
             series: series.into_iter().filter(has_data).collect(),
         }
     }

@@ -6,18 +6,17 @@ use isrlab_sim::event::Resource;
 use isrlab_sim::history::Interval;
 use itertools::Itertools;
 
-use super::lanes::bars;
+use super::lanes::{OUT_OF_SYNC, bars};
 use super::model::{
-    ALL, BEHIND, Data, Figure, INK, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series, spans_where,
-    steps,
+    ALL, BLUE, Data, Figure, INK, Marker, PALE_BLUE, Panel, RED, Row, Series, spans_where, steps,
 };
-use super::replay;
+use super::replay::{self, BY_NAME, STYLES};
 use super::scale::Scale;
 use crate::human::{counted, length, ms};
 use crate::run_log::{Details, RunDetails};
 
 const THROUGHPUT: &str = "records per second";
-const WAIT: &str = "wait of the records offered at that time";
+const WAIT: &str = "wait of a record, by the time at which it was offered";
 const PARTITIONS: &str = "unhealthy partitions";
 /// The maximum number of resources whose utilisation is drawn.
 const RESOURCES_MAX: usize = 4;
@@ -33,7 +32,11 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         figure.omit_if_zero(title);
     }
     let interval = length(details.runs[0].summary.history.overview.interval);
-    figure.caption.push(format!("Intervals of {interval}."));
+    figure.style_by_name(&STYLES);
+    let terms = "A record is offered when the application passes it to a producer. It waits until it is acknowledged and committed.";
+    figure
+        .caption
+        .insert(0, format!("{terms} Each value covers {interval}."));
     (!figure.panels[0].rows.is_empty()).then_some(figure)
 }
 
@@ -73,13 +76,14 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         });
         steps(rates, run.end_ms()).collect_vec()
     };
-    let offered = runs
-        .first()
-        .map(|(run, _)| Series::line("offered", BEHIND, rates(run, |it| it.offered)).wide());
+    let offered = runs.first().map(|(run, _)| {
+        Series::line("offered", ("#c3b5ee", ""), rates(run, |it| it.offered)).wide()
+    });
     let offered = Row::new("", Scale::Count, offered);
     let rate = offered.extent(ALL).1;
     let mut series = offered.series;
-    for ((run, name), style) in runs.iter().zip([0, 6, 2, 3, 1, 5, 7].into_iter().cycle()) {
+    let styles = [(BLUE, "")].into_iter().chain(STYLES.into_iter().rev());
+    for ((run, name), style) in runs.iter().zip(styles.cycle()) {
         let lost = run
             .summary
             .history
@@ -88,10 +92,10 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
             .filter(|it| it.1.lost > 0)
             .map(|it| (ms(it.0.start), 1.3 * rate));
         series.extend([
-            Series::line(name, LINES[style], rates(run, |it| it.acknowledged)),
+            Series::line(name, style, rates(run, |it| it.acknowledged)),
             Series::new(
                 "records lost",
-                RED,
+                INK,
                 Data::Points(Marker::Cross, lost.collect()),
             ),
         ]);
@@ -105,11 +109,11 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
 
 fn panel(run: &RunDetails) -> Panel {
     let mut waits = vec![
-        line(run, "maximum", BEHIND, |it| {
+        line(run, "maximum", ("#ecdf7a", ""), |it| {
             it.wait_mean().map(|_| ms(it.wait_max.as_nanos()))
         })
         .wide(),
-        line(run, "mean", LINES[0], |it| {
+        line(run, "mean", ("#5f5410", ""), |it| {
             Some(ms(it.wait_mean()?.as_nanos()))
         }),
     ];
@@ -117,31 +121,32 @@ fn panel(run: &RunDetails) -> Panel {
         waits.push(
             line(
                 run,
-                "lower bound: still waiting at the end",
-                (RED, "2 2"),
+                "lower bound (still waiting)",
+                ("#aa3377", "2 2"),
                 |it| (it.pending > 0).then(|| ms(it.wait_max.as_nanos())),
             )
             .wide(),
         );
     }
     let partitions = [
-        line(run, "under-replicated", BEHIND, |it| {
+        line(run, "under-replicated", (OUT_OF_SYNC, ""), |it| {
             Some(it.partitions.under_replicated.into())
         })
         .wide(),
-        line(run, "not writable", LINES[0], |it| {
-            Some(it.unavailable.into())
-        }),
-        line(run, "offline", (INK, "2 2"), |it| {
+        line(run, "outage", (RED, ""), |it| Some(it.unavailable.into())),
+        line(run, "no elected leader", ("#57606a", "2 2"), |it| {
             Some(it.partitions.offline.into())
         }),
     ];
+    let waits = Row::new(WAIT, Scale::LogTime(0.5), waits);
     let mut rows = vec![
         throughput(&[(run, "acknowledged".into())], 3.0),
         Row {
-            includes: (0.0, 10.0),
-            height: 75.0,
-            ..Row::new(WAIT, Scale::LogTime(0.5), waits)
+            // The label of the peak needs room above it.
+            includes: (0.0, (8.0 * waits.extent(ALL).1).max(10.0)),
+            labels_peak: true,
+            height: 90.0,
+            ..waits
         },
         Row::new(PARTITIONS, Scale::Count, partitions),
     ];
@@ -168,8 +173,7 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
         1..=RESOURCES_MAX => String::new(),
         total => format!(" of the {RESOURCES_MAX} fullest of {total} resources"),
     };
-    let styles: [_; RESOURCES_MAX] = [BEHIND, LINES[0], LINES[2], LINES[3]];
-    let lines = resources.iter().zip(styles).map(|(series, style)| {
+    let lines = resources.iter().take(RESOURCES_MAX).map(|series| {
         let name = match &series.resource {
             Resource::Inbound(node) => format!("{node} in"),
             Resource::Outbound(node) => format!("{node} out"),
@@ -182,8 +186,7 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
             .into_iter()
             .chain(series.points.iter().map(|it| ms(it.0)));
         let shares = starts.zip(series.points.iter().map(|it| Some(it.1)));
-        let line = Series::line(name, style, steps(shares, run.end_ms()));
-        if style == BEHIND { line.wide() } else { line }
+        Series::line(name, BY_NAME, steps(shares, run.end_ms()))
     });
     Some(Row {
         note,
@@ -196,8 +199,8 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
 pub fn slider(details: &Details) -> Figure {
     const STATES: [(&str, &str); 3] = [
         ("healthy", PALE_BLUE),
-        ("under-replicated", BEHIND.0),
-        ("not writable", RED),
+        ("under-replicated", OUT_OF_SYNC),
+        ("outage", RED),
     ];
     let state = |it: &Interval| {
         let holds = [true, it.partitions.under_replicated > 0, it.unavailable > 0];

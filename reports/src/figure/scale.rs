@@ -13,6 +13,8 @@ pub(crate) enum Scale {
     Time,
     /// Milliseconds, logarithmic on both sides of 0 from about this value on.
     LogTime(f64),
+    /// An x axis whose values are the decimal logarithms of nanoseconds.
+    LogNanos,
     Count,
     /// A fraction, shown as a percentage.
     Share,
@@ -20,10 +22,37 @@ pub(crate) enum Scale {
     Named(Vec<(f64, String)>),
 }
 
+/// Formats a value of [`Scale::LogNanos`]. Long times stay in seconds, in which powers of ten are round.
+fn log_nanos(logarithm: f64) -> String {
+    match libm::exp10(logarithm - 6.0) {
+        ms @ 1e5.. => human::count((ms / 1e3).round()) + " s",
+        ms => human::duration(ms),
+    }
+}
+
 impl Scale {
     /// Puts the labels at 0, 1, 2 and so on. On a y axis the first is at the top.
     pub(super) fn categories(labels: impl IntoIterator<Item = String>) -> Scale {
         Scale::Named((0..).map(f64::from).zip(labels).collect())
+    }
+
+    /// Formats a value with its unit. On a named axis, a value without a tick has no label.
+    pub(super) fn label(&self, value: f64) -> String {
+        match self {
+            Scale::Named(ticks) => ticks
+                .iter()
+                .find(|it| it.0 == value)
+                .map_or_else(String::new, |it| it.1.clone()),
+            _ if value < 0.0 => format!("-{}", self.label(-value)),
+            Scale::Time | Scale::LogTime(_) => human::duration(value),
+            Scale::LogNanos => log_nanos(value),
+            Scale::Count => human::count(value),
+            // The tail of a distribution must not be rounded to 100 %.
+            Scale::Share if (0.99..1.0).contains(&value) => {
+                human::trimmed((100.0 * value).min(99.999), 3) + " %"
+            }
+            Scale::Share => human::share(value),
+        }
     }
 
     /// Maps a value to a linear y axis.
@@ -45,7 +74,7 @@ impl Scale {
             (Scale::Share, _) => (0.01, " %"),
             (Scale::Count, 1e9..) => (1e9, " G"),
             (Scale::Count, 1e6..) => (1e6, " M"),
-            (Scale::Count, _) => (1.0, ""),
+            (Scale::Count | Scale::LogNanos, _) => (1.0, ""),
             (_, 1.08e7..) => (3.6e6, " h"),
             (_, 6e5..) => (6e4, " min"),
             _ if high.max(-low) >= 2e3 => (1e3, " s"),
@@ -57,7 +86,9 @@ impl Scale {
         }
         let power = libm::exp10(libm::log10(least).floor());
         let digit = [1.0, 2.0, 5.0].into_iter().find(|it| it * power >= least);
+        let is_logarithm = *self == Scale::LogNanos;
         let format = move |value: f64| match value / unit {
+            value if is_logarithm => log_nanos(value),
             0.0 => "0".to_owned(),
             value if power >= 1.0 => human::count(value) + suffix,
             value => human::trimmed(value, 6) + suffix,

@@ -1,8 +1,6 @@
 //! The figures of a sweep: a heat map over the last two varied keys, and lines over the last numeric one.
 //!
-//! A *cell* is one profile with one value of each varied key, over all seeds. `shrunk` is the share
-//! of runs in which a replica left the ISR, and `flapped` the share in which one left and came
-//! back.
+//! A *cell* is one profile with one value of each varied key, over all seeds.
 
 use std::collections::BTreeMap;
 
@@ -11,73 +9,84 @@ use isrlab_sim::summary::metric::Unit;
 use itertools::Itertools;
 
 use super::chart::heat;
-use super::model::{ALL, Data, Figure, INK, LINES, Marker, Panel, Row, Series, Span, extent};
+use super::model::{
+    ALL, ColourBar, Data, Figure, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series, Span, extent,
+};
 use super::scale::Scale;
-use crate::grid::{Estimate, Grid, Quantity};
+use crate::grid::{Estimate, Grid, Quantity, Region};
 use crate::group::grouped;
 use crate::{human, wording};
 
 const PANELS_MAX: usize = 12;
 /// The number of panels in a row.
 const COLUMNS: usize = 3;
-const REGIONS: [&str; 3] = ["in the ISR", "flapping", "out for good"];
+/// The name and the colour of each [`Region`], in the order of its variants. They get darker, for printing in grey.
+const REGIONS: [(&str, &str); 3] = [
+    ("stay in the ISR", PALE_BLUE),
+    ("flap (leave and rejoin)", "#e69f00"),
+    ("leave and stay out", RED),
+];
+const NO_VALUE: (&str, &str) = ("no value", "#c9b99b");
 
 /// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells of each profile gets none.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
+    let own_point = (grid.keys.len() > 1).then(|| grid.own_point()).flatten();
+    let own_point = own_point.as_deref();
     let figures = grid.metrics().into_iter().flat_map(|metric| {
         let format = |value| wording::value(metric, value);
         let plot = || MetricPlot::new(grid, metric, |cell| Estimate::of(cell, metric), &format);
-        [plot().heat_map(), plot().lines()]
+        [plot().heat_map(own_point), plot().lines()]
     });
-    figures
-        .chain([regions(grid)])
+    [regions(grid, own_point)]
+        .into_iter()
+        .chain(figures)
         .flatten()
         .filter(|figure| !figure.panels.is_empty())
         .collect()
 }
 
-/// Builds a map of where replicas stay in the ISR, flap, or leave it for good. Returns `None` with fewer than two varied keys.
-///
-/// Under a fault, a replica that leaves and returns is not flapping. The map then needs `--plot flapped`.
-fn regions(grid: &Grid<'_>) -> Option<Figure> {
-    let plan = &grid.results.plan;
-    if !plan.scenario.file().faults.is_empty() && !plan.plots.contains(&Statistic::FLAPPED) {
+/// Builds a map of where followers stay in the ISR, flap, or stay out. Returns `None` with fewer than two varied keys.
+fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
+    if !grid.has_regions() {
         return None;
     }
     // The value is an index into `REGIONS`.
-    let region = |cell: &CellResult| {
-        let [shrunk, flapped] =
-            [Statistic::SHRUNK, Statistic::FLAPPED].map(|it| cell.metric(it).mean().unwrap_or(0.0));
-        let region = match (shrunk > 0.5, flapped > shrunk / 2.0) {
-            (false, _) => 0.0,
-            (true, true) => 1.0,
-            (true, false) => 2.0,
-        };
-        Estimate {
-            value: Some(region),
-            interval: None,
-        }
+    let region = |cell: &CellResult| Estimate {
+        value: Region::of(cell).map(|it| f64::from(it as u8)),
+        interval: None,
     };
-    let format = |region: f64| REGIONS[region as usize].into();
-    let mut plot = MetricPlot {
-        range: (0.0, 2.0),
-        name: "regions",
-        ..MetricPlot::new(grid, Statistic::FLAPPED, region, &format)
-    };
-    plot.notes.push(
-        "In the ISR: at most half of the runs had a removal. Flapping: in most runs with a removal, a replica came back.".into(),
+    let format = |region: f64| format!("followers {}", REGIONS[region as usize].0);
+    let plot = MetricPlot::new(grid, Statistic::FLAPPED, region, &format);
+    let mut map = plot.map(own_point, |region| {
+        (REGIONS[region as usize].1.into(), false)
+    })?;
+    map.legend.splice(..0, REGIONS.map(swatch));
+    map.caption.insert(
+        0,
+        "The ISR is the set of in-sync replicas. map.csv has the plotted values.".into(),
     );
-    // The legend names the regions, so the cells need no text.
-    plot.format = &|_| String::new();
     Some(Figure {
-        title: "where replicas stay in the ISR, flap, or leave it for good".into(),
-        legend: REGIONS
-            .iter()
-            .zip([0.0, 0.5, 1.0])
-            .map(|(name, share)| swatch(name, share))
-            .collect(),
-        ..plot.heat_map()?
+        name: "heat-map-regions".into(),
+        title: "where followers stay in the ISR, flap, or stay out".into(),
+        legend_title: "In most runs, followers".into(),
+        ..map
     })
+}
+
+/// Names a metric in words: the first clause of its description, without its precision.
+fn description(metric: Statistic) -> String {
+    let doc = wording::doc(metric);
+    let ends = [". ", ": ", "; ", " (", ", within "]
+        .into_iter()
+        .filter_map(|it| doc.find(it));
+    let mut clause = doc[..ends.min().unwrap_or(doc.len())]
+        .trim_end_matches('.')
+        .to_owned();
+    // An abbreviation keeps its capital.
+    if let [b'A'..=b'Z', b'a'..=b'z', ..] = clause.as_bytes() {
+        clause[..1].make_ascii_lowercase();
+    }
+    clause
 }
 
 /// Profiles whose results are equal in every cell.
@@ -94,8 +103,6 @@ struct ProfileGroup {
 struct MetricPlot<'a> {
     grid: &'a Grid<'a>,
     metric: Statistic,
-    /// The last part of the figure's name.
-    name: &'a str,
     format: &'a dyn Fn(f64) -> String,
     /// A note describes each group whose mean is the same in every cell. Such groups are here only
     /// for comparison with one that varies, and only if all fit into one row.
@@ -122,11 +129,13 @@ impl<'a> MetricPlot<'a> {
                 .map(|estimate| estimate.value)
                 .all_equal_value()
                 .ok();
-            notes.extend(
-                constant.flatten().map(|value| {
-                    format!("Under {} always {}.", human::listed(&names), format(value))
-                }),
-            );
+            notes.extend(constant.map(|value| {
+                format!(
+                    "Under {}, the result is the same everywhere: {}.",
+                    human::listed(&names),
+                    value.map_or(NO_VALUE.0.into(), format)
+                )
+            }));
             if constant != Some(None) {
                 groups.push(ProfileGroup {
                     names: names.join(", "),
@@ -157,7 +166,6 @@ impl<'a> MetricPlot<'a> {
         MetricPlot {
             grid,
             metric,
-            name: metric.name(),
             format,
             groups,
             notes,
@@ -174,6 +182,12 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
+    /// Returns the range of the values, or 0 to 1 if all are 0.
+    fn scale_range(&self) -> Span {
+        let (low, high) = self.range;
+        (low, if high > low { high } else { 1.0 })
+    }
+
     fn bounds(&self) -> impl Iterator<Item = f64> {
         self.limits
             .iter()
@@ -182,50 +196,63 @@ impl<'a> MetricPlot<'a> {
             .dedup()
     }
 
+    /// Returns the title of the y axis or the colour bar. The ticks have the unit.
+    fn value_title(&self) -> String {
+        match self.metric {
+            Statistic::Share(_) => "percentage of runs".to_owned(),
+            metric => description(metric) + &self.grid.over_seeds(metric),
+        }
+    }
+
     /// `skipped` counts the panels that were not built.
-    fn figure(
-        mut self,
-        kind: &str,
-        across: &Quantity,
-        panels: Vec<Panel>,
-        skipped: usize,
-    ) -> Figure {
+    fn figure(mut self, kind: &str, panels: Vec<Panel>, skipped: usize) -> Figure {
         let (panels, omitted) = spread(panels, PANELS_MAX);
         if let omitted @ 1.. = omitted + skipped {
             self.notes
                 .push(format!("{omitted} more panels are in cells.csv."));
         }
         Figure {
-            name: format!("{kind}-{}", self.name),
-            title: self.grid.title(self.metric),
-            x_title: across.title.clone(),
-            columns: COLUMNS,
+            name: format!("{kind}-{}", self.metric.name()),
+            title: description(self.metric),
             panels,
             caption: self.notes,
             ..Figure::default()
         }
     }
 
-    /// Draws a panel for each profile group and each combination of the keys before the last two. Equal panels are merged.
-    fn heat_map(mut self) -> Option<Figure> {
-        let (other_keys, [down, across]) = self.grid.keys.split_last_chunk()?;
-        let rows = down.ascending();
-        let columns = across.ascending();
-        let (low, high) = self.range;
-        // The colour scale ends at round values.
-        let high = if high > low { high } else { 1.0 };
-        let (step, _) = self.scale().step((low, high), 6.0);
-        let first = (low / step).floor();
-        let last = (high / step).ceil();
-        self.range = (first * step, last * step);
-        let legend = (first as i32..=last as i32).map(f64::from);
-        let legend = legend
-            .map(|it| swatch(&(self.format)(it * step), (it - first) / (last - first)))
-            .collect();
-        let labels = |key: &Quantity, order: &[usize]| {
-            Scale::categories(order.iter().map(|&it| key.values[it].clone()))
+    /// Builds a map with a colour bar, which ends at round values.
+    fn heat_map(self, own_point: Option<&[usize]>) -> Option<Figure> {
+        let (low, high) = self.scale_range();
+        let (step, format) = self.scale().step((low, high), 6.0);
+        let (first, last) = ((low / step).floor(), (high / step).ceil());
+        let fraction = |value: f64| (value / step - first) / (last - first);
+        let ticks = (first as i32..=last as i32).map(|it| f64::from(it) * step);
+        let colour_bar = ColourBar {
+            title: self.value_title(),
+            ticks: ticks.map(|it| (fraction(it), format(it))).collect(),
         };
-        let height = (220.0 / rows.len() as f64).clamp(5.0, 30.0) * rows.len() as f64;
+        Some(Figure {
+            colour_bar: Some(colour_bar),
+            ..self.map(own_point, |it| (heat(fraction(it)), fraction(it) > 0.55))?
+        })
+    }
+
+    /// Draws a panel for each profile group and each combination of the keys before the last two. Equal panels are merged.
+    ///
+    /// `paint` returns the colour of a value, and whether it is dark.
+    fn map(
+        mut self,
+        own_point: Option<&[usize]>,
+        paint: impl Fn(f64) -> (String, bool),
+    ) -> Option<Figure> {
+        let (other_keys, [up, across]) = self.grid.keys.split_last_chunk()?;
+        let [(y_title, y_labels), (x_title, x_labels)] =
+            [up, across].map(|key| key.axis(key.has_equal_ratios()));
+        // Rows count from the top, and values grow upwards.
+        let rows = up.ascending().into_iter().rev().collect_vec();
+        let y = Scale::categories(y_labels.into_iter().rev());
+        let columns = across.ascending();
+        let height = (260.0 / rows.len() as f64).clamp(5.0, 30.0) * rows.len() as f64;
         let (combinations, skipped) = combinations(other_keys);
         let skipped = skipped * self.groups.len();
         let maps = self
@@ -238,20 +265,24 @@ impl<'a> MetricPlot<'a> {
                     .enumerate()
                     .cartesian_product(columns.iter().enumerate());
                 let cells = cells.map(|((y, &row), (x, &column))| {
+                    let point = [fixed.as_slice(), &[row, column]].concat();
+                    let is_marked = own_point == Some(&point);
                     self.cell(
                         (x as f64, y as f64),
-                        group.at(&[fixed, &[row, column]]).value,
+                        group.at(&[&point]).value,
+                        is_marked,
+                        &paint,
                     )
                 });
                 let settings = other_keys
                     .iter()
                     .zip(fixed)
-                    .map(|(key, &value)| format!(", {} {}", key.title, key.values[value]))
+                    .map(|(key, &value)| format!(", {} = {}", key.title, key.values[value]))
                     .join("");
                 (
                     Row {
                         height,
-                        ..Row::new(&down.title, labels(down, &rows), cells)
+                        ..Row::new(&y_title, y.clone(), cells)
                     },
                     group.names.clone() + &settings,
                 )
@@ -266,38 +297,95 @@ impl<'a> MetricPlot<'a> {
                 human::listed(self.bounds().map(self.format))
             ));
         }
-        Some(Figure {
-            x: labels(across, &columns),
+        let is_to_scale = |key: &Quantity| {
+            let numbers = key
+                .numbers
+                .iter()
+                .flatten()
+                .copied()
+                .sorted_by(f64::total_cmp);
+            let mut steps = numbers.tuple_windows().map(|(a, b, c)| (c - b) / (b - a));
+            key.has_equal_ratios() || steps.all(|ratio| (ratio - 1.0).abs() < 0.1)
+        };
+        for (name, key) in [("x", across), ("y", up)] {
+            if !is_to_scale(key) {
+                self.notes.push(format!("The {name} axis is not to scale."));
+            }
+        }
+        let mut figure = Figure {
+            x: Scale::categories(x_labels),
+            x_title,
             x_range: (-0.5, columns.len() as f64 - 0.5),
-            legend,
-            ..self.figure("heat-map", across, panels, skipped)
-        })
+            has_categories: across.numbers.is_none(),
+            columns: COLUMNS,
+            ..self.figure("heat-map", panels, skipped)
+        };
+        let mut cells = figure.panels.iter().flat_map(|it| &it.rows[0].series);
+        if cells.clone().any(|it| it.colour == NO_VALUE.1) {
+            figure.legend.push(swatch(NO_VALUE));
+        }
+        let marked = cells.find(|it| {
+            matches!(
+                it.data,
+                Data::Cell {
+                    is_marked: true,
+                    ..
+                }
+            )
+        });
+        let entry = marked.map(|it| {
+            Series::new(
+                "the scenario's original setting",
+                "#ffffff",
+                it.data.clone(),
+            )
+        });
+        figure.legend.extend(entry);
+        Some(figure)
     }
 
-    fn cell(&self, at: (f64, f64), value: Option<f64>) -> Series {
+    fn cell(
+        &self,
+        at: (f64, f64),
+        value: Option<f64>,
+        is_marked: bool,
+        paint: impl Fn(f64) -> (String, bool),
+    ) -> Series {
         let data = |text, is_dark| Data::Cell {
             at,
             value,
             text,
             is_dark,
+            is_marked,
         };
         let Some(value) = value else {
-            return Series::new("no value", "#f0a860", data("–".into(), false));
+            return Series::new("", NO_VALUE.1, data("–".into(), false));
         };
-        let share = (value - self.range.0) / (self.range.1 - self.range.0).max(f64::MIN_POSITIVE);
+        let (colour, is_dark) = paint(value);
         let is_beyond = self.limits.iter().any(|it| value < it.0 || value > it.1);
-        Series::new(
-            "",
-            &heat(share),
-            data(
-                (self.format)(value) + if is_beyond { "*" } else { "" },
-                share > 0.55,
-            ),
-        )
+        let text = (self.format)(value) + if is_beyond { "*" } else { "" };
+        Series::new("", &colour, data(text, is_dark))
+    }
+
+    /// Builds the plot of a line chart, with the expected limits.
+    fn row(&self, curves: impl Iterator<Item = Series>) -> Row {
+        // A limit far above all values would flatten them.
+        let limits = || self.bounds().filter(|&it| it <= 4.0 * self.range.1);
+        // So would the wide intervals of a few seeds.
+        let cap = limits().fold(2.0 * self.range.1, f64::max);
+        let limits = limits().map(|it| Series::new("expected limit", RED, Data::Limit(it)));
+        // The axis reaches the next round value.
+        let (step, _) = self.scale().step(self.scale_range(), 6.0);
+        Row {
+            includes: (0.0, (self.range.1 / step).ceil() * step),
+            height: 160.0,
+            cap,
+            ..Row::new(&self.value_title(), self.scale(), curves.chain(limits))
+        }
     }
 
     /// Draws a panel for each profile group, with a line for each combination of the keys that are not on the x axis.
-    /// With one key, it draws one panel with a line for each group.
+    /// With one key, it draws one panel with a line for each group, if there are enough colours.
     fn lines(mut self) -> Option<Figure> {
         let mut other_keys = self.grid.keys.iter().collect_vec();
         let axis = other_keys
@@ -306,63 +394,61 @@ impl<'a> MetricPlot<'a> {
         let across = other_keys.remove(axis);
         let order = across.ascending();
         let (x, is_logarithmic) = positions(across);
-        let mut title = wording::label(self.metric).to_owned();
         if !other_keys.is_empty() {
             // A note describes the constant groups.
             self.groups.retain(|group| !group.is_constant);
-            title += &format!(
-                ", for each {}",
-                human::listed(other_keys.iter().map(|it| &it.title))
-            );
         }
+        let estimates = |group: &ProfileGroup, fixed: &[usize]| {
+            let at = |&value| group.at(&[&fixed[..axis], &[value], &fixed[axis..]]);
+            order.iter().map(at).collect_vec()
+        };
         let (combinations, skipped) = combinations(other_keys.iter().copied());
-        let (mut panels, mut omitted) = (Vec::new(), 0);
-        for groups in self.groups.chunks(if other_keys.is_empty() {
-            LINES.len()
-        } else {
-            1
-        }) {
-            // Equal lines are drawn once.
-            let lines = grouped(groups.iter().cartesian_product(&combinations).map(
-                |(group, fixed)| {
-                    let name = match groups.len() {
-                        1 => other_keys
-                            .iter()
-                            .zip(fixed)
-                            .map(|(key, &value)| &key.values[value])
-                            .join("; "),
-                        _ => group.names.clone(),
-                    };
-                    (
-                        order
-                            .iter()
-                            .map(|&value| group.at(&[&fixed[..axis], &[value], &fixed[axis..]]))
-                            .collect_vec(),
-                        name,
-                    )
-                },
-            ));
-            let (lines, more) = spread(lines, LINES.len());
-            omitted += more + skipped;
-            let series = lines
+        // A line has its estimates in each panel, and a name. So its colour has one meaning in all panels.
+        let groups = || self.groups.iter();
+        let (legend_title, titles, lines) =
+            if other_keys.is_empty() && (2..=LINES.len()).contains(&self.groups.len()) {
+                let lines = groups().map(|it| (vec![estimates(it, &[])], it.names.clone()));
+                ("profile".to_owned(), vec![String::new()], grouped(lines))
+            } else {
+                let lines = combinations.iter().map(|fixed| {
+                    let values = other_keys.iter().zip(fixed);
+                    let name = values.map(|(key, &value)| &key.values[value]).join("; ");
+                    (groups().map(|it| estimates(it, fixed)).collect(), name)
+                });
+                let keys = other_keys.iter().map(|it| &it.title).join("; ");
+                (
+                    keys,
+                    groups().map(|it| it.names.clone()).collect(),
+                    grouped(lines),
+                )
+            };
+        let (lines, omitted) = spread(lines, LINES.len());
+        let omitted = (omitted + skipped) * titles.len();
+        let panels = titles.into_iter().enumerate().map(|(number, title)| {
+            let curves = lines
                 .iter()
                 .enumerate()
                 .flat_map(|(index, (estimates, names))| {
                     let place = across.numbers.is_none().then_some((index, lines.len()));
-                    curve(names.join(", "), LINES[index], &x, estimates, place)
+                    curve(
+                        human::listed(names),
+                        LINES[index],
+                        &x,
+                        &estimates[number],
+                        place,
+                    )
                 });
-            // A limit far above all values would flatten them.
-            let limits = || self.bounds().filter(|&it| it <= 4.0 * self.range.1);
-            // So would the wide intervals of a few seeds.
-            let cap = limits().fold(2.0 * self.range.1, f64::max);
-            let limits = limits().map(|it| Series::new("expected limit", INK, Data::Limit(it)));
-            let row = Row {
-                height: 160.0,
-                cap,
-                ..Row::new(&title, self.scale(), series.chain(limits))
-            };
-            panels.push(panel(groups.iter().map(|it| &it.names).join("; "), row));
-        }
+            panel(title, self.row(curves))
+        });
+        let panels = panels.collect_vec();
+        // The legend has the lines in order, also if the first panel has no values for one.
+        let series = || panels.iter().flat_map(|it| &it.rows[0].series);
+        let legend = lines
+            .iter()
+            .map(|it| human::listed(&it.1))
+            .filter(|name| !name.is_empty())
+            .filter_map(|name| series().find(|it| it.name == name).cloned())
+            .collect();
         let has_intervals = self
             .groups
             .iter()
@@ -372,12 +458,16 @@ impl<'a> MetricPlot<'a> {
             self.notes
                 .push(format!("{omitted} more lines are in cells.csv."));
         }
+        let mut pairs = lines.iter().array_combinations();
+        if pairs.any(|[a, b]| a.0.iter().zip(&b.0).any(|(a, b)| a == b)) {
+            self.notes
+                .push("Some lines are equal, and cover each other.".into());
+        }
         if has_intervals {
-            self.notes.push("Error bars are 95 % intervals.".into());
+            self.notes
+                .push("Error bars are 95 % confidence intervals.".into());
         }
-        if is_logarithmic {
-            self.notes.push("The x axis is logarithmic.".into());
-        }
+        let (x_title, labels) = across.axis(is_logarithmic);
         let (first, last) = (*x.first()?, *x.last()?);
         let padding = if last > first && across.numbers.is_some() {
             (last - first) * 0.03
@@ -385,14 +475,14 @@ impl<'a> MetricPlot<'a> {
             0.5
         };
         Some(Figure {
-            x: Scale::Named(
-                x.into_iter()
-                    .zip(order.iter().map(|&it| across.values[it].clone()))
-                    .collect(),
-            ),
+            x: Scale::Named(x.into_iter().zip(labels).collect()),
+            x_title,
+            has_categories: across.numbers.is_none(),
+            legend,
+            legend_title,
             x_range: (first - padding, last + padding),
             columns: 2,
-            ..self.figure("lines", across, panels, 0)
+            ..self.figure("lines", panels, 0)
         })
     }
 }
@@ -436,8 +526,8 @@ fn curve(
     ]
 }
 
-fn swatch(name: &str, share: f64) -> Series {
-    Series::new(name, &heat(share), Data::Spans(ALL, Vec::new()))
+fn swatch((name, colour): (&str, &str)) -> Series {
+    Series::new(name, colour, Data::Spans(ALL, Vec::new()))
 }
 
 fn panel(title: String, row: Row) -> Panel {
@@ -467,7 +557,7 @@ fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
 }
 
 /// Returns the x of each value in ascending order, and whether it is a logarithm. It is if the values span
-/// a factor of more than 20. Values that are not numbers are evenly spaced.
+/// a factor of more than 20, or have equal ratios. Values that are not numbers are evenly spaced.
 fn positions(key: &Quantity) -> (Vec<f64>, bool) {
     let Some(numbers) = key.numbers.as_ref().filter(|it| it.len() > 1) else {
         return (
@@ -481,7 +571,7 @@ fn positions(key: &Quantity) -> (Vec<f64>, bool) {
         .map(|it| numbers[it])
         .collect_vec();
     match x[..] {
-        [low, .., high] if low > 0.0 && high > 20.0 * low => {
+        [low, .., high] if low > 0.0 && (high > 20.0 * low || key.has_equal_ratios()) => {
             (x.into_iter().map(libm::log10).collect(), true)
         }
         _ => (x, false),

@@ -9,13 +9,16 @@ use isrlab_sim::event::ReplicaSample;
 use isrlab_sim::protocol::{IsrProfile, TimeMs};
 use itertools::Itertools;
 
+use super::downtime::{self, PAUSED, STOPPED, without};
 use super::lanes::lanes;
-use super::model::{ALL, Data, Figure, INK, LINES, Panel, Row, Series};
-use super::replay::{self, PANELS_MAX};
+use super::model::{ALL, Data, Figure, INK, Panel, Row, Series, spans_where};
+use super::replay::{self, BY_NAME, PANELS_MAX, STYLES};
 use super::scale::Scale;
 use crate::human::{self, counted, ms};
 use crate::run_log::{Details, PartitionHistory, RunDetails, observed};
 
+const ISR: &str =
+    "The ISR is the set of in-sync replicas. A write with acks=all waits for all of them.";
 const RECORD_LAG: &str = "records behind the leader";
 /// The axis of a lag ends at this multiple of its limit, so that the limit stays visible.
 const LIMIT_MULTIPLE_MAX: f64 = 8.0;
@@ -28,7 +31,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             .map(|it| it.changes() + it.outages.len() as u64)
             .sum::<u64>()
     };
-    // For each run: whether records were lost, and the magnitude of the time without writes.
+    // For each run: whether records were lost, and the magnitude of the outages.
     let harms = |index: usize| {
         details.runs.iter().map(move |run| {
             let mut losses = run.summary.history.losses.iter();
@@ -81,12 +84,19 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         similar.len(),
         |run, group| panel(run, similar[group].0),
     )?;
+    figure.style_by_name(&STYLES);
     if total > 1 {
-        figure.caption.insert(0, format!("{affected} of {total} partitions changed their ISR or leader, or were not writable."));
+        figure.caption.insert(
+            0,
+            format!(
+                "{affected} of {total} partitions changed their ISR or leader, or had an outage."
+            ),
+        );
     }
+    figure.caption.insert(0, ISR.into());
     let mut samples = details.runs.iter().flat_map(|run| &run.log.samples);
     if samples.any(|it| it.total() > it.iter().count() as u64) {
-        let note = "Lags are downsampled, keeping their peaks; timeline.csv has all samples.";
+        let note = "The lines skip some samples, but keep the peaks. timeline.csv has all samples.";
         figure.caption.push(note.into());
     }
     figure.omit_if_zero(RECORD_LAG);
@@ -111,7 +121,12 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
     let panels = Vec::from_iter(similar.iter().take(PANELS_MAX).map(|&(index, size)| Panel {
         title: title(&partitions[index].name, size),
         summary: summary(&histories[index], ""),
-        rows: vec![lanes(&brokers[index], &histories[index], ms(end))],
+        rows: vec![logged_lanes(
+            logs,
+            &brokers[index],
+            &histories[index],
+            ms(end),
+        )],
         ..Panel::default()
     }));
     (!panels.is_empty()).then(|| Figure {
@@ -120,12 +135,38 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
         x_title: format!("time since {}", format_time(period.first_ms)),
         x_range: (0.0, ms(end)),
         caption: vec![
-            format!("{} of {affected} with changes.", panels.len()),
-            "A lane shows the last logged state, without proposals.".into(),
+            format!("The figure shows {} of {affected} whose leader or ISR changed.", panels.len()),
+            "A fenced broker has lost its session with the controller.".into(),
+"Each change is drawn at the first log line that shows it, so it may have happened earlier.".into(),
         ],
         panels,
         ..Figure::default()
     })
+}
+
+/// Logs do not show what producers experienced, so the last lane has the time without a leader.
+fn logged_lanes(logs: &Logs, brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
+    let led_by = |broker| {
+        let leaders = history.leaders.iter();
+        spans_where(leaders.map(|it| (ms(it.0), it.1 == Some(broker))), end)
+    };
+    let (mut leaderless, mut down) = (led_by(NO_LEADER), Vec::new());
+    for (slot, &broker) in brokers.iter().enumerate() {
+        let periods = downtime::logged(logs, history, slot, broker, end);
+        let running = without(vec![(0.0, end)], &periods);
+        leaderless.extend(without(led_by(broker), &running));
+        down.push(periods);
+    }
+    leaderless.sort_by(|a, b| a.0.total_cmp(&b.0));
+    let leaderless = leaderless.chunk_by(|a, b| a.1 == b.0);
+    let leaderless = leaderless.map(|parts| (parts[0].0, parts[parts.len() - 1].1));
+    lanes(
+        brokers,
+        history,
+        ("down or fenced", &down),
+        ("no leader", leaderless.collect()),
+        end,
+    )
 }
 
 /// Returns a key that is equal for similar partitions.
@@ -150,7 +191,7 @@ fn groups<K: Ord>(
 fn title(name: impl Display, group_size: usize) -> String {
     match group_size - 1 {
         0 => name.to_string(),
-        others => format!("{name} (similar: {})", counted(others, "more partition")),
+        others => format!("{name} (and {})", counted(others, "similar partition")),
     }
 }
 
@@ -158,7 +199,20 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let partition = &run.partitions[index];
     let samples = run.log.samples.get(index)?;
     let brokers = &run.log.layout.partitions[index].brokers;
-    let mut rows = vec![lanes(brokers, partition, run.end_ms())];
+    let down = brokers
+        .iter()
+        .map(|&broker| downtime::simulated(run, broker, &[STOPPED, PAUSED]))
+        .collect_vec();
+    let outages = partition
+        .joined_outages()
+        .map(|parts| (ms(parts[0].from_ns), ms(parts[parts.len() - 1].until_ns)));
+    let mut rows = vec![lanes(
+        brokers,
+        partition,
+        ("down or paused", &down),
+        ("outage", outages.collect()),
+        run.end_ms(),
+    )];
     let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {
         let lines = brokers.iter().enumerate().map(|(slot, &broker)| {
             let lags = samples.iter().map(|sample| {
@@ -171,8 +225,7 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
                     follower.and_then(lag).map(|lag| lag as f64),
                 )
             });
-            let style = LINES[(broker as usize).wrapping_sub(1) % LINES.len()];
-            Series::line(format!("broker {broker}"), style, lags)
+            Series::line(format!("broker {broker}"), BY_NAME, lags)
         });
         Row::new(title, scale, lines)
     };
@@ -194,9 +247,11 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let settings = &run.spec.replication;
     let records_max = settings.replica_lag_max_messages as f64;
     if !matches!(run.spec.profile.isr_profile, IsrProfile::MaxMessages) {
-        let times = followers("time since caught up", Scale::Time, |it| {
-            it.lag_ms.map(TimeMs::as_millis)
-        });
+        let times = followers(
+            "time since the leader last counted the follower as caught up",
+            Scale::Time,
+            |it| it.lag_ms.map(TimeMs::as_millis),
+        );
         let limit = ms(settings.replica_lag_time_max.as_nanos());
         rows.extend([limited(times, "replica.lag.time.max.ms", limit), records]);
     } else if records_max > 4.0 * records.extent(ALL).1 {
@@ -217,11 +272,13 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
 /// `otherwise` is the text for a partition without a shrink.
 fn summary(partition: &PartitionHistory, otherwise: &str) -> String {
     partition.first_shrink_ns.map_or(otherwise.into(), |first| {
-        format!(
-            "{}, {}, the first at {}",
-            counted(partition.shrinks, "shrink"),
-            counted(partition.expands, "expand"),
-            human::time(ms(first))
-        )
+        let first = human::time(ms(first));
+        match partition.shrinks {
+            1 => format!("a replica left the ISR at {first}"),
+            times => format!(
+                "replicas left the ISR {}, first at {first}",
+                counted(times, "time")
+            ),
+        }
     })
 }

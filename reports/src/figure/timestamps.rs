@@ -80,7 +80,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             .map(|(limit, sign)| sign * limit.as_millis() as f64)
             .filter(|it| near.contains(it));
             let series = limits
-                .map(|it| Series::new("limits around the leader's clock", INK, Data::Limit(it)))
+                .map(|it| Series::new("limits of accepted timestamps", INK, Data::Limit(it)))
                 .chain([
                     Series::new(
                         "overwritten, as sent",
@@ -109,6 +109,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
             ))
         },
     )?;
+    figure.caption.insert(0, "Each mark is a record. Above 0, its timestamp is in the future when it reaches the leader.".into());
     if has_undated {
         let note = "Missing timestamps (−1) are not drawn.";
         figure.caption.push(note.into());

@@ -1,6 +1,7 @@
 //! The cells of a sweep by their varied keys, for grids and figures.
 
 mod quantity;
+mod region;
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use isrlab_runner::stats::Interval;
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
-pub(crate) use quantity::Quantity;
+pub(crate) use quantity::{LOG_SCALE, Quantity};
+pub(crate) use region::Region;
 
 use crate::group::grouped;
 use crate::wording;
@@ -60,10 +62,29 @@ impl Estimate {
 
 impl<'a> Grid<'a> {
     pub(crate) fn new(results: &'a Results) -> Self {
+        let plan = &results.plan;
+        let producers = plan.scenario.file().producers.len();
+        let keys = plan.axes.iter().map(|it| Quantity::new(it, producers));
         Grid {
             results,
-            keys: results.plan.axes.iter().map(Quantity::new).collect(),
+            keys: keys.collect(),
         }
+    }
+
+    /// Returns the point that a replay of the scenario runs, if the grid has it.
+    pub(crate) fn own_point(&self) -> Option<Vec<usize>> {
+        let plan = &self.results.plan;
+        plan.axes
+            .iter()
+            .map(|axis| plan.scenario.own_value(axis))
+            .collect()
+    }
+
+    /// Whether cells have a [`Region`]. Under a fault, a replica that leaves and returns is not
+    /// flapping, so regions then need `--plot flapped`.
+    pub(crate) fn has_regions(&self) -> bool {
+        let plan = &self.results.plan;
+        plan.scenario.file().faults.is_empty() || plan.plots.contains(&Statistic::FLAPPED)
     }
 
     /// Returns a cell's coordinates: for each varied key, the index of its value.
@@ -145,18 +166,23 @@ impl<'a> Grid<'a> {
 
     /// Returns the label of a metric, and its statistic over the seeds.
     pub(crate) fn title(&self, metric: Statistic) -> String {
-        let label = wording::label(metric);
+        wording::label(metric).to_owned() + &self.over_seeds(metric)
+    }
+
+    /// Returns a suffix such as `, mean of 5 seeds`. It is empty with one seed.
+    pub(crate) fn over_seeds(&self, metric: Statistic) -> String {
         let seeds = self.results.plan.seeds.count;
         let up_to = if self.results.is_complete() {
             ""
         } else {
             "up to "
         };
-        match metric {
-            _ if seeds == 1 => label.to_owned(),
-            _ if wording::is_maximum(metric) => format!("{label}, maximum of {up_to}{seeds} seeds"),
-            Statistic::Share(_) => format!("{label}, share of {up_to}{seeds} seeds"),
-            _ => format!("{label}, mean of {up_to}{seeds} seeds"),
-        }
+        let statistic = match metric {
+            _ if seeds == 1 => return String::new(),
+            _ if wording::is_maximum(metric) => "maximum",
+            Statistic::Share(_) => "percentage",
+            Statistic::Metric(_) => "mean",
+        };
+        format!(", {statistic} of {up_to}{seeds} seeds")
     }
 }

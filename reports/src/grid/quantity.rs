@@ -3,73 +3,128 @@
 //! A *varied key* is a scenario setting for which the sweep tries several values.
 
 use isrlab_scenarios::Axis;
+use itertools::Itertools;
 
 use crate::human;
 
+/// The end of the title of a logarithmic axis.
+pub(crate) const LOG_SCALE: &str = ", log scale";
+
 /// A varied key as it is shown on an axis.
 pub(crate) struct Quantity {
-    /// Includes the unit: `request rate of p (requests/s)`.
+    /// Includes the unit, unless the values do: `request rate (requests/s)`.
     pub title: String,
     /// The formatted values, in the order of the axis.
     pub values: Vec<String>,
     /// The same values as numbers, or `None` if any is not a number.
     pub numbers: Option<Vec<f64>>,
+    /// The name of a column for the numbers, if they differ from those of the key.
+    pub converted_column: Option<String>,
 }
 
 impl Quantity {
-    pub(crate) fn new(key: &Axis) -> Quantity {
-        let numbers: Option<Vec<f64>> = key.values().iter().map(|value| value.number()).collect();
-        let parts: Vec<&str> = key.key().split('.').collect();
-
-        let formatted =
-            |title, numbers: Option<Vec<f64>>, format: Option<human::Format>| Quantity {
-                title,
-                values: match numbers.as_ref().zip(format) {
-                    Some((numbers, format)) => numbers.iter().copied().map(format).collect(),
-                    None => key.values().iter().map(|it| it.text().to_owned()).collect(),
-                },
-                numbers,
-            };
-        let title = match parts.as_slice() {
-            // The scenario has the time between requests, but people compare rates.
-            ["producer", name, "arrivals", "mean" | "interval"] if key.unit() == Some("ms") => {
-                let rates: Option<Vec<f64>> = numbers
-                    .filter(|all| all.iter().all(|ms| *ms > 0.0))
-                    .map(|all| all.iter().map(|ms| 1e3 / ms).collect());
-                let title = format!("request rate of {name} (requests/s)");
-                return formatted(title, rates, Some(human::count));
-            }
-            // The scenario has the one-way latency, but the ISR rules depend on the round trip.
-            ["link", "follower", "latency", "median"] if key.unit() == Some("ms") => {
-                let round_trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
-                let title = "round trip of a fetch".to_owned();
-                return formatted(title, round_trips, Some(human::duration));
-            }
-            [.., "throttled", "rate"] | [.., "network", _] | [.., "disk", "throughput"] => {
-                let rate = |bytes_per_s| human::bytes(bytes_per_s) + "/s";
-                let is_in_bytes = key.unit().is_none_or(|unit| unit.starts_with("bytes"));
-                return formatted(key.key().to_owned(), numbers, is_in_bytes.then_some(rate));
-            }
-            ["link", name, "latency", rest @ ..] => {
-                let kind = rest
-                    .first()
-                    .map_or(String::new(), |kind| format!("{kind} "));
-                format!("{kind}latency of link {name}")
-            }
-            ["fault", name, "for"] => format!("length of fault {name}"),
-            ["fault", name, "every"] => format!("interval of fault {name}"),
-            ["producer", name, "record", "bytes"] => format!("record size of {name} (bytes)"),
-            _ if key.unit() == Some("bytes") && !key.key().ends_with("bytes") => {
-                format!("{} (bytes)", key.key())
-            }
-            _ if key.unit() == Some("per_s") => format!("{} (per s)", key.key()),
-            _ => key.key().to_owned(),
-        };
-        let format = key.unit().map(|unit| match unit {
+    /// The title names a producer only if the scenario has several `producers`.
+    pub(crate) fn new(key: &Axis, producers: usize) -> Quantity {
+        let mut numbers: Option<Vec<f64>> = key.values().iter().map(|it| it.number()).collect();
+        let mut converted_column = None;
+        let mut format: Option<human::Format> = key.unit().map(|unit| match unit {
             "ms" => human::duration,
             _ => human::count,
         });
-        formatted(title, numbers, format)
+        let of_producer = |quantity: &str, name: &str, unit: &str| match producers {
+            1 => format!("{quantity}{unit}"),
+            _ => format!("{quantity} of producer \"{name}\"{unit}"),
+        };
+        let request_rate = |name| of_producer("request rate", name, " (requests/s)");
+        let is_positive = numbers.iter().flatten().all(|it| *it > 0.0);
+        let parts = key.key().split('.').collect_vec();
+        let title = match (parts.as_slice(), key.unit()) {
+            // The scenario has the time between requests, but people compare rates.
+            (["producer", name, "arrivals", "mean" | "interval"], Some("ms")) if is_positive => {
+                numbers = numbers.map(|all| all.iter().map(|ms| 1e3 / ms).collect());
+                converted_column = Some(format!("producer.{name}.requests_per_s"));
+                format = Some(human::count);
+                request_rate(name)
+            }
+            (["producer", name, .., "rate"], Some("per_s")) => request_rate(name),
+            // The scenario has the one-way latency, but the ISR rules depend on the round trip.
+            (["link", "follower", "latency", "median"], Some("ms")) => {
+                numbers = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
+                converted_column = Some("round_trip_ms".to_owned());
+                "round trip of a fetch".to_owned()
+            }
+            ([.., "throttled", "rate"] | [.., "network", _] | [.., "disk", "throughput"], None)
+            | (
+                [.., "rate" | "bandwidth" | "capacity" | "throughput"] | [.., "network", _],
+                Some("bytes"),
+            ) => {
+                format = Some(|bytes_per_s| human::bytes(bytes_per_s) + "/s");
+                key.key().to_owned()
+            }
+            (["link", name, "latency", statistic @ ..], Some("ms")) => {
+                let link = match *name {
+                    "follower" => "of followers",
+                    "producer" => "of clients",
+                    "controller" => "to the controller",
+                    "rack" => "between racks",
+                    _ => &format!("of the link \"{name}\""),
+                };
+                statistic.iter().chain(&["one-way latency", link]).join(" ")
+            }
+            (["fault", name, "at"], _) => format!("start of the fault \"{name}\""),
+            (["fault", name, "for"], _) => format!("length of the fault \"{name}\""),
+            (["fault", name, "every"], _) => format!("interval of the fault \"{name}\""),
+            (["producer", name, "record", "bytes"], _) => {
+                of_producer("record size", name, " (bytes)")
+            }
+            (_, Some("bytes")) if !key.key().ends_with("bytes") => format!("{} (bytes)", key.key()),
+            (_, Some("per_s")) => format!("{} (per s)", key.key()),
+            _ => key.key().to_owned(),
+        };
+        let values = match numbers.as_ref().zip(format) {
+            Some((numbers, format)) => numbers.iter().copied().map(format).collect(),
+            None => key.values().iter().map(|it| it.text().to_owned()).collect(),
+        };
+        Quantity {
+            title,
+            values,
+            numbers,
+            converted_column,
+        }
+    }
+
+    /// Returns the title of an axis, and its labels in ascending order.
+    /// A unit that all values share moves to the title, so that more labels fit.
+    pub(crate) fn axis(&self, is_logarithmic: bool) -> (String, Vec<String>) {
+        let mut title = self.title.clone();
+        let mut labels = Vec::from_iter(
+            self.ascending()
+                .into_iter()
+                .map(|it| self.values[it].clone()),
+        );
+        let mut units = self.values.iter().map(|it| Some(it.split_once(' ')?.1));
+        if let (Some(_), Ok(Some(unit))) = (&self.numbers, units.all_equal_value()) {
+            title += &format!(" ({unit})");
+            for label in &mut labels {
+                label.truncate(label.len() - unit.len() - 1);
+            }
+        }
+        if is_logarithmic {
+            title += LOG_SCALE;
+        }
+        (title, labels)
+    }
+
+    /// Whether the values are evenly spaced on a logarithmic axis, apart from rounding, and span a factor of at least 4.
+    pub(crate) fn has_equal_ratios(&self) -> bool {
+        let numbers = self.numbers.iter().flatten().copied();
+        let numbers = numbers.sorted_by(f64::total_cmp).collect_vec();
+        let [first, _, .., last] = numbers[..] else {
+            return false;
+        };
+        let step = libm::log(last / first) / (numbers.len() - 1) as f64;
+        let is_even = |pair: &[f64]| (libm::log(pair[1] / pair[0]) / step - 1.0).abs() < 0.1;
+        first > 0.0 && last >= 4.0 * first && numbers.windows(2).all(is_even)
     }
 
     /// Returns the indexes of the values in ascending order. Values that are not numbers keep their order.
@@ -88,11 +143,11 @@ mod tests {
 
     #[test]
     fn keys_are_shown_as_quantities() {
-        let of = |given: &str| Quantity::new(&given.parse().unwrap());
+        let of = |given: &str| Quantity::new(&given.parse().unwrap(), 1);
         let rate = of("producer.p.arrivals.mean=2ms,100us");
         assert_eq!(
             (rate.title.as_str(), rate.values.join(" ")),
-            ("request rate of p (requests/s)", "500 10,000".into())
+            ("request rate (requests/s)", "500 10,000".into())
         );
         assert_eq!(rate.ascending(), [0, 1]);
         let lag = of("replica.lag.time.max.ms=30s,10000");
@@ -102,14 +157,29 @@ mod tests {
         );
         assert_eq!(
             of("link.far.latency.median=1ms").title,
-            "median latency of link far"
+            "median one-way latency of the link \"far\""
         );
         assert_eq!(
-            of("producer.p.rate=5/s,9/s").title,
-            "producer.p.rate (per s)"
+            Quantity::new(&"producer.p.rate=5/s,9/s".parse().unwrap(), 2).title,
+            "request rate of producer \"p\" (requests/s)"
         );
         let throttle = of("follower.replication.throttled.rate=25MB,1500kB");
         assert_eq!(throttle.values, ["25 MB/s", "1.5 MB/s"]);
         assert_eq!(of("producer.p.acks=all,1").values, ["all", "1"]);
+    }
+
+    #[test]
+    fn an_axis_names_a_common_unit_and_a_logarithmic_scale() {
+        for (values, title, labels) in [
+            ("1ms..50ms/3/log", "k (ms), log scale", "1|7.07|50"),
+            ("1s,100ms,10s", "k, log scale", "100 ms|1 s|10 s"),
+            ("1s..9s/3", "k (s)", "1|5|9"),
+            ("0,1,10", "k", "0|1|10"),
+            ("a b,c b", "k", "a b|c b"),
+        ] {
+            let key = Quantity::new(&format!("k={values}").parse().unwrap(), 1);
+            let axis = key.axis(key.has_equal_ratios());
+            assert_eq!((&*axis.0, &*axis.1.join("|")), (title, labels));
+        }
     }
 }

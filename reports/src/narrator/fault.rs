@@ -55,7 +55,7 @@ pub(crate) fn describe_fault(
         }
         MinIsrChange => {
             let value = fault.min_insync_replicas.unwrap_or_default();
-            format!("an operator sets min.insync.replicas of {topic} to {value}")
+            format!("an operator sets min.insync.replicas of topic {topic} to {value}")
         }
         kind => match (kind.clause(), broker.or(fault.client_broker)) {
             (Some(clause), _) => clause

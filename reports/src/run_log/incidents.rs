@@ -31,8 +31,6 @@ const INCIDENT_GAP_NS: u64 = 10_000_000_000;
 const EPISODE_GAP_NS: u64 = BURST_GAP.as_nanos();
 /// Broker events up to this long before an incident belong to it, because a session may take that long to expire.
 const LOOKBACK_NS: u64 = 30_000_000_000;
-/// The maximum number of incidents. The last one includes all later episodes, so totals are right.
-const INCIDENTS_MAX: usize = 20;
 
 /// Why clients were affected.
 #[derive(Clone, PartialEq, strum::Display)]
@@ -69,6 +67,8 @@ pub(crate) enum Reason {
     BatchTooLarge,
     #[strum(to_string = "producer waited for a connection")]
     SlowConnect,
+    #[strum(to_string = "a consumer got no records")]
+    ConsumerWaits,
     #[strum(to_string = "reason unknown")]
     Unknown,
 }
@@ -262,6 +262,7 @@ impl RunLog {
         let mut episodes = Vec::new();
         let oversized = oversized_topics(spec, summary);
         let removals = self.removals_by_leaders();
+        let events = self.broker_events();
         for (index, mut own, history, name) in
             izip!((0..).map(PartitionIndex), by_partition, partitions, names)
         {
@@ -280,6 +281,15 @@ impl RunLog {
                     .any(|it| it.name == *client && spec.topics[it.topic].name == name.topic),
                 Node::Controller => false,
             };
+            for impact in consumer_waits(summary, index, &own) {
+                let mut episode = Episode::new(&name.to_string(), history, impact);
+                let is_other = |node: &Node| matches!(node, Node::Broker(_)) && is_other(node);
+                let during = faults_during(&episode.impact.time, faults, |it| {
+                    it.affects_partition(index, is_other)
+                });
+                episode.impact.reasons.extend(during);
+                episodes.push(episode);
+            }
             for mut episode in own {
                 let restart = mirror_fault(&episode.impact, index, faults);
                 let blocked = blocked.get(&(&name.topic, episode.leaders[0]));
@@ -295,6 +305,9 @@ impl RunLog {
                 if episode.impact.reasons.is_empty() {
                     episode.impact.reasons.extend(restart);
                 }
+                name_link_faults(&mut episode.impact, faults, &events, |it| {
+                    it.affects_partition(index, is_other)
+                });
                 name_slow_followers(
                     &mut episode.impact,
                     history,
@@ -317,8 +330,7 @@ impl RunLog {
         }
         let (mut incidents, mut until): (Vec<Incident>, u64) = (Vec::new(), 0);
         for episode in episodes {
-            let is_new = episode.impact.time.start > until + INCIDENT_GAP_NS
-                && incidents.len() < INCIDENTS_MAX;
+            let is_new = episode.impact.time.start > until + INCIDENT_GAP_NS;
             if is_new || incidents.is_empty() {
                 incidents.push(Incident::default());
             }
@@ -329,7 +341,7 @@ impl RunLog {
                 .episodes
                 .push(episode);
         }
-        let (events, mut previous_end_ns) = (self.broker_events(), 0);
+        let mut previous_end_ns = 0;
         for incident in &mut incidents {
             let time = Impact::of(&incident.episodes).time;
             incident.events = events_of(&events, &time, previous_end_ns);
@@ -338,6 +350,78 @@ impl RunLog {
         add_recoveries(&mut incidents, &events);
         incidents
     }
+}
+
+/// Names the faults that overlap `time`, and whose scope `is_wanted`.
+fn faults_during(
+    time: &Range<u64>,
+    faults: &[(&String, Vec<Occurrence>)],
+    is_wanted: impl Fn(&Scope) -> bool,
+) -> Vec<Reason> {
+    let applies = |it: &Occurrence| {
+        it.period.0 <= time.end && time.start <= it.period.1 && is_wanted(&it.scope)
+    };
+    let found = faults
+        .iter()
+        .filter(|(_, occurrences)| occurrences.iter().any(applies));
+    found.map(|it| Reason::DuringFault(it.0.clone())).collect()
+}
+
+/// Returns the periods in which a consumer of `partition` got no records, unless one of its `episodes` explains that.
+fn consumer_waits(
+    summary: &RunSummary,
+    partition: PartitionIndex,
+    episodes: &[Episode],
+) -> Vec<Impact> {
+    let slack = 2 * EPISODE_GAP_NS;
+    let gaps = summary.consumer_gaps.iter().filter(|it| it.0 == partition);
+    let waits = gaps.map(|(_, time)| Impact {
+        reasons: vec![Reason::ConsumerWaits],
+        ..Impact::during(time.start, time.end)
+    });
+    let is_explained = |wait: &Range<u64>| {
+        let mut times = episodes.iter().map(|it| &it.impact.time);
+        times.any(|it| it.start <= wait.start + slack && wait.end <= it.end + slack)
+    };
+    waits.filter(|it| !is_explained(&it.time)).collect()
+}
+
+/// A leader also waits for a healthy follower if the network is at fault. This names such faults, and keeps only
+/// the followers that failed or that a fault was aimed at.
+fn name_link_faults(
+    impact: &mut Impact,
+    faults: &[(&String, Vec<Occurrence>)],
+    events: &[BrokerEvent],
+    affects_partition: impl Fn(&Scope) -> bool,
+) {
+    let follower = |reason: &Reason| match reason {
+        Reason::Obstacle(Unavailability::WaitsForFollower(id)) => Some(*id),
+        _ => None,
+    };
+    let time = &impact.time;
+    let links = faults_during(time, faults, |it| {
+        matches!(it, Scope::Links { .. }) && affects_partition(it)
+    });
+    let is_cut_off = impact
+        .reasons
+        .contains(&Reason::Obstacle(Unavailability::LeaderCutOff));
+    if links.is_empty() || !(is_cut_off || impact.reasons.iter().any(|it| follower(it).is_some())) {
+        return;
+    }
+    let is_suspect = |id| {
+        let last = events
+            .iter()
+            .rfind(|it| it.broker == id && it.at_ns <= time.end);
+        let has_failed =
+            last.is_some_and(|it| it.at_ns >= time.start || !matches!(it.kind, Unfenced | Resumed));
+        let is_aimed_at =
+            |it: &Scope| it.affects_broker(id) && !matches!(it, Scope::Links { from: None, .. });
+        has_failed || !faults_during(time, faults, is_aimed_at).is_empty()
+    };
+    impact
+        .reasons
+        .retain(|it| !links.contains(it) && follower(it).is_none_or(is_suspect));
+    impact.reasons.splice(..0, links);
 }
 
 /// A follower that fetches too slowly is no obstacle in the brokers' state. It shows when its leader removes it,
@@ -465,7 +549,14 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
         }
         is_close
     });
-    let episode = |impact: Impact| {
+    impacts
+        .into_iter()
+        .map(|it| Episode::new(name, history, it))
+        .collect()
+}
+
+impl Episode {
+    fn new(name: &str, history: &PartitionHistory, impact: Impact) -> Self {
         let first = history
             .leaders
             .partition_point(|(at, _)| *at < impact.time.start)
@@ -479,8 +570,7 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
             leaders: leaders.map(|it| it.1).collect(),
             impact,
         }
-    };
-    impacts.into_iter().map(episode).collect()
+    }
 }
 
 /// Adds a reason for a loss, and for a wait that is longer than the brokers' state explains.
@@ -542,14 +632,9 @@ fn explain(
             .or(full);
         // A fault elsewhere can fill a resource or a buffer that partitions share.
         let is_shared = full.is_some() || is_blocked;
-        let is_suspect = |it: &Occurrence| {
-            overlaps(&it.period) && (is_shared || it.scope.affects_partition(partition, is_other))
-        };
-        let faults = faults
-            .iter()
-            .filter(|(_, occurrences)| occurrences.iter().any(is_suspect))
-            .map(|it| Reason::DuringFault(it.0.clone()))
-            .collect_vec();
+        let faults = faults_during(&impact.time, faults, |it| {
+            is_shared || it.affects_partition(partition, is_other)
+        });
         // A broker handles the requests of a connection one by one.
         if has_long_wait && blocked.iter().any(|it| overlaps(&(it.start, it.end))) {
             impact.add_reason(Reason::OtherPartition);

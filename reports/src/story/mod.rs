@@ -7,6 +7,7 @@ mod write;
 use std::cmp::Reverse;
 
 use isrlab_runner::layout::Layout;
+use isrlab_runner::shrink::Shrunk;
 use isrlab_runner::{Check, Finding, RunError, Violation, simulate};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -112,6 +113,20 @@ impl Story {
             headline,
             paragraphs,
         })
+    }
+
+    /// Like [`Story::of`], for the result of the shrinker.
+    ///
+    /// # Errors
+    /// If its run cannot be repeated.
+    pub fn of_shrunk(shrunk: &Shrunk) -> Result<Story, RunError> {
+        Story::of(
+            &shrunk.scenario,
+            &shrunk.profile,
+            &shrunk.finding,
+            &shrunk.checks,
+            shrunk.fails_without_faults,
+        )
     }
 
     /// Returns the paragraphs in lines of at most 100 characters.

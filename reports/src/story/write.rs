@@ -38,13 +38,7 @@ pub fn write_shrunk(
     path: &Path,
     expects_violations: bool,
 ) -> Result<ShrunkFiles, RunError> {
-    let story = Story::of(
-        &shrunk.scenario,
-        &shrunk.profile,
-        &shrunk.finding,
-        &shrunk.checks,
-        shrunk.fails_without_faults,
-    )?;
+    let story = Story::of_shrunk(shrunk)?;
     let mut file = if expects_violations {
         shrunk.file_expecting_violations()
     } else {

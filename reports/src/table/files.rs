@@ -17,10 +17,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::events::EventRow;
-use super::format::{Millis, Place, Table, writer};
+use super::format::{Digits, Millis, Place, Table, writer};
 use super::plan::{Identity, identity_columns, omitted_columns};
-use super::results::{CellRow, CheckRow, SummaryRow};
+use super::results::{CellRow, CheckRow, MapRow, SummaryRow};
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
+use crate::grid::{Estimate, Grid, Region};
 use crate::run_log::{RunDetails, observed};
 
 struct CsvFile {
@@ -286,6 +287,50 @@ pub fn write_checks(
     let mut file = CsvFile::with_header(folder, identity, &Table::of::<CheckRow<'_>>(), false)?;
     for total in &results.checks {
         file.push((identity.fields(total.cell, None), CheckRow::new(total)))?;
+    }
+    file.into_file()?.commit()
+}
+
+/// Writes `map.csv`, if the plan varies two or more keys.
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn write_map(folder: &mut Folder, results: &Results) -> Result<(), RunError> {
+    let grid = Grid::new(results);
+    if grid.keys.len() < 2 {
+        return Ok(());
+    }
+    let (metrics, own_point) = (grid.metrics(), grid.own_point());
+    let mut table = Table::of::<MapRow>();
+    let converted = grid
+        .keys
+        .iter()
+        .filter_map(|it| it.converted_column.as_deref());
+    let names = converted.chain(metrics.iter().map(|it| it.name()));
+    table
+        .columns
+        .extend(names.map(|name| (name.into(), String::new())));
+    let identity = Identity::by_cell(&results.plan);
+    let mut file = CsvFile::with_header(folder, identity, &table, false)?;
+    for cell in &results.cells {
+        let point = grid.point(cell);
+        let row = MapRow {
+            region: Region::of(cell).filter(|_| grid.has_regions()),
+            marked: own_point.as_ref() == Some(&point),
+        };
+        let values = grid
+            .keys
+            .iter()
+            .zip(point)
+            .filter(|(key, _)| key.converted_column.is_some())
+            .map(|(key, value)| Some(key.numbers.as_ref()?[value]))
+            .chain(metrics.iter().map(|&it| Estimate::of(cell, it).value))
+            .map(|value| value.map(Digits));
+        file.push((
+            identity.fields(Some(cell.cell), None),
+            row,
+            values.collect_vec(),
+        ))?;
     }
     file.into_file()?.commit()
 }

@@ -7,7 +7,7 @@ use itertools::Itertools;
 
 use super::events::kinds;
 use super::format::Table;
-use super::results::{CellRow, CheckRow, SummaryRow};
+use super::results::{CellRow, CheckRow, MapRow, SummaryRow};
 use super::run::tables;
 
 const INTRODUCTION: &str = "\
@@ -15,12 +15,15 @@ const INTRODUCTION: &str = "\
 
 # Tables, metrics and events
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv` and `cells.csv`, and `fuzz` only `checks.csv`.
+isrlab writes its results as CSV files. Start with `summary.csv`, which has one row of [metrics](#metrics) for each run.
+To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
+
+`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv`, `cells.csv` and `map.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that a spreadsheet would run as a formula gets an apostrophe before it.
 
-Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds each varied key and `cell`.
-A *cell* is one profile with one value of each varied key.
+Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds a column for each varied key.
+Its column `cell` numbers the combinations of a profile and those values.
 ";
 
 /// Columns that need no description.
@@ -29,7 +32,9 @@ const COORDINATES: [&str; 3] = ["time_ms", "topic", "partition"];
 const METRICS_INTRODUCTION: &str = "
 ## Metrics
 
-A metric is read either at `duration`, when the load stops, or after the run has [settled](verdicts.md). \"The end\" means that time.
+A metric is one number about a run. You can plot it in a sweep, or limit it in an expectation such as `produce_wait_ms_max <= 10s`.
+
+Each metric is read either at `duration`, when the load stops, or after the cluster has [settled](verdicts.md#runs-settle). \"The end\" means that time.
 The time of something that never happened has no value.
 `mirror_lag_FORMULA_*` is the lag that one of [the formulas](../findings/lag.md) reports. `share_lag_*` follows `kip-1226` unless it names a formula, and `own_lag_*` combines [your own formulas](../guides/own-formula.md). Records in flight do not count as being behind.
 ";
@@ -37,8 +42,12 @@ The time of something that never happened has no value.
 const EVENTS_INTRODUCTION: &str = "
 ## Events
 
-`by` says who made a change: the leader, or an operation of the controller. `unclean` says that the new leader may lack committed records, and `defect` names a bug that alone made it eligible.
-A broker that `is_starting` accepts no connections yet. `epoch` and `epoch_on_leader` are the leader epochs of the differing records.
+These are the rows of `events.csv`. Some fields need an explanation:
+
+- `by` is `leader` if the leader made the change. Otherwise it says what the controller did, such as `fence`.
+- `unclean` says that the new leader may lack committed records. If only a known bug made it eligible, `defect` names that bug.
+- A broker that `is_starting` accepts no connections yet.
+- `epoch` and `epoch_on_leader` are the leader epochs of the differing records.
 ";
 
 const TRACES: &str = "
@@ -59,11 +68,12 @@ pub fn output_reference() -> String {
     let results = [
         Table::of::<SummaryRow>(),
         Table::of::<CheckRow<'_>>(),
+        Table::of::<MapRow>(),
         Table::of::<CellRow>(),
     ];
     page.extend(tables(|_| true).into_iter().chain(results).map(section));
     let shares = PROPORTIONS.iter().map(|it| [code(it.name), it.doc.into()]);
-    page += &table(["share", "runs in which"], shares);
+    page += &table(["metric", "the fraction of runs in which"], shares);
     page + METRICS_INTRODUCTION + &metrics() + EVENTS_INTRODUCTION + &events() + TRACES
 }
 

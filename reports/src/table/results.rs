@@ -7,13 +7,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::format::{Digits, Millis, Table, text_field};
+use crate::grid::Region;
 use crate::wording::{evidence, unit};
 
 /// One row is one run. The [metrics](#metrics) that apply to the scenario are further columns.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "summary")]
 pub(crate) struct SummaryRow {
-    /// The outcome of this run's checks, as in `checks.csv`.
+    /// The worst outcome in this run, as in `checks.csv`.
     #[schemars(with = "String")]
     outcome: Outcome,
     /// Virtual length of the run, without settling.
@@ -48,7 +49,7 @@ impl SummaryRow {
     }
 }
 
-/// One row is one [check](verdicts.md) over all seeds of a cell.
+/// One row is the result of one [property](verdicts.md), over all seeds of one combination of profile and settings.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "checks")]
 pub(crate) struct CheckRow<'a> {
@@ -107,11 +108,11 @@ impl<'a> CheckRow<'a> {
     }
 }
 
-/// One row is one metric, or one share of runs, over all seeds of a cell.
+/// One row has the statistics of one metric, over all seeds of one combination of profile and settings.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "cells")]
 pub(crate) struct CellRow {
-    /// A column of `summary.csv`, or a share.
+    /// A column of `summary.csv`, or a fraction of runs from the next table.
     metric: &'static str,
     /// The unit of the statistics: `count`, `ms`, `1/s` or `share`.
     unit: &'static str,
@@ -135,9 +136,9 @@ pub(crate) struct CellRow {
     p95: Option<Digits>,
     /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     max: Option<Digits>,
-    /// The 95 % interval: Student's t for a mean, and Wilson's for a share.
+    /// The 95 % interval: Student's t for a mean, and Wilson's for a fraction.
     interval_low: Option<Digits>,
-    /// The 95 % interval: Student's t for a mean, and Wilson's for a share.
+    /// The 95 % interval: Student's t for a mean, and Wilson's for a fraction.
     interval_high: Option<Digits>,
 }
 
@@ -166,4 +167,17 @@ impl CellRow {
             interval_high: moments.interval(metric).map(|it| Digits(it.high)),
         }
     }
+}
+
+/// One row is one rectangle in the heat maps of a sweep with two or more keys. Each plotted metric is a further
+/// column. So is an axis that shows its key in another form: `round_trip_ms` or `producer.NAME.requests_per_s`.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "map")]
+pub(crate) struct MapRow {
+    /// `stays` if at most half of the runs removed a follower from the ISR. Otherwise `flaps` if a follower rejoined in
+    /// most of those runs, or else `stays-out`. With faults it is empty, unless you give `--plot flapped`.
+    #[schemars(with = "String")]
+    pub region: Option<Region>,
+    /// Whether the scenario has these values without a sweep. The maps draw a frame there.
+    pub marked: bool,
 }

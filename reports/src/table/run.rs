@@ -3,6 +3,7 @@
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, PartitionIndex, TimestampCheck};
+use isrlab_sim::history::LatencyDistribution;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use isrlab_sim::spec::ClusterSpec;
@@ -23,6 +24,7 @@ pub(crate) fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Tabl
         EventRow::table(),
         Table::of::<IsrRow<'_>>(),
         Table::of::<TimelineRow<'_>>(),
+        Table::of::<LatencyRow>(),
     ];
     tables.extend(
         any(|spec| spec.topics.iter().any(|it| it.timestamps.is_some()))
@@ -70,7 +72,7 @@ struct OverviewRow {
 }
 
 /// One row is a period with waits, failures, losses or elections, which ends after 10 quiet
-/// seconds. The 20th row covers all later ones.
+/// seconds.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "incidents")]
 struct IncidentRow {
@@ -127,7 +129,7 @@ pub(crate) struct IsrRow<'a> {
     replica_leo: String,
     /// Time since the replica was last caught up, or under `max-messages` last fetched.
     since_caught_up_ms: String,
-    /// `leader`, or the controller's operation, such as `fence`.
+    /// `leader`, or what the controller did, such as `fence`.
     by: String,
     /// Always `confirmed` in a simulation. `isrlab logs` also has `written`, `proposed` and
     /// `refused`.
@@ -162,6 +164,23 @@ struct TimelineRow<'a> {
     lag_ms: Option<i64>,
     /// Whether the replica is in the ISR.
     in_isr: bool,
+}
+
+/// One row counts the records with the same produce latency: the time from `send` to the acknowledgement.
+/// Rows are in ascending order. Records that were never acknowledged come last, and have no latency.
+/// The table adds up all producers, and leaves out mirrors.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "latency")]
+struct LatencyRow {
+    /// `acknowledged`, even if the records were lost later; `failed`; or still `pending` when the run ended.
+    delivery: &'static str,
+    /// The latency, rounded up by at most 0.1 %.
+    latency_ms: Option<Millis>,
+    /// The number of records.
+    records: u64,
+    /// The cumulative distribution function (CDF): the fraction of all records that were acknowledged within `latency_ms`.
+    /// It ends below 1 if some never were. The percentiles in `summary.csv` then differ from it, because they count a long wait for an error as a latency.
+    cumulative_fraction: Option<Digits>,
 }
 
 /// One row is one record of a batch whose timestamps a leader checked. Clocks and timestamps are
@@ -403,8 +422,31 @@ fn write_timestamps(
     Ok(())
 }
 
+fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Result<(), RunError> {
+    for step in latencies.steps() {
+        rows.push(LatencyRow {
+            delivery: "acknowledged",
+            latency_ms: Some(Millis(step.latency_ns)),
+            records: step.records,
+            cumulative_fraction: Some(Digits(step.cumulative_fraction)),
+        })?;
+    }
+    for (delivery, records) in [("failed", latencies.failed), ("pending", latencies.pending)] {
+        if records > 0 {
+            rows.push(LatencyRow {
+                delivery,
+                latency_ms: None,
+                records,
+                cumulative_fraction: None,
+            })?;
+        }
+    }
+    Ok(())
+}
+
 /// Writes the rows that need the whole run.
 pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
+    write_latencies(rows, &run.summary.history.latency_distribution)?;
     let overview = &run.summary.history.overview;
     for (time, it) in overview.iter().chain(overview.settling()) {
         rows.push(OverviewRow {

@@ -64,7 +64,7 @@ fn a_move_that_fills_a_card_names_it_and_the_other_topic() {
         "in sync after 2",
         "writes to live waited",
     ];
-    assert_has(&document.text(), &parts);
+    assert_has(&document.verbose_text(), &parts);
     assert_eq!(metric(&report, "isr_shrinks"), Some(0.0));
     // 100 MB cannot cross a card of 5 MB/s in less than 20 s.
     assert!((20_000.0..30_000.0).contains(&metric(&report, "recovery_ms").unwrap()));
@@ -86,7 +86,7 @@ fn the_estimate_of_a_short_run_matches_a_long_run() {
     let ratio =
         metric(&short, "recovery_estimate_ms").unwrap() / metric(&long, "recovery_ms").unwrap();
     assert!((0.9..1.1).contains(&ratio), "{ratio}");
-    assert_has(&short.document.text(), &["will be gone in about"]);
+    assert_has(&short.document.verbose_text(), &["will be gone in about"]);
 }
 
 fn replay_text(text: &str) -> Report {
@@ -125,7 +125,7 @@ fn a_limit_below_the_load_is_named_and_violates_nothing() {
         assert_eq!(report.exit_code(), ExitCode::Held, "{limit}");
         assert_eq!(metric(&report, "recovery_never"), Some(1.0), "{limit}");
         assert_has(
-            &report.document.text(),
+            &report.document.verbose_text(),
             &[name, "never catch up", "recovers ("],
         );
     }
@@ -138,12 +138,14 @@ fn a_late_time_is_given_in_hours() {
          topic = [{ name = 't', replicas = [1] }]\nproducer = [{ name = 'p', rate = '1/s' }]\n\
          fault = [{ name = 'f', kind = 'reassignment', at = '61m', add = 2 }]",
     );
-    assert_has(&report.document.text(), &["finished at 1 h 1 min"]);
+    assert_has(&report.document.verbose_text(), &["finished at 1 h 1 min"]);
 }
 
 #[test]
 fn a_full_socket_buffer_names_its_setting() {
-    let text = rebuild("[link.follower]\nlatency = '10ms'").document.text();
+    let text = rebuild("[link.follower]\nlatency = '10ms'")
+        .document
+        .verbose_text();
     assert_has(
         &text,
         &[
@@ -163,7 +165,7 @@ fn only_machines_without_limits_get_a_warning() {
              [[fault]]\nname = 'd'\nkind = 'disk-loss'\nat = '120s'\nbroker = 1\nrestart.after = '20s'\n"
         ));
         assert!(metric(&report, "catch_up_bytes_max").unwrap() > 6e9);
-        report.document.text()
+        report.document.verbose_text()
     };
     assert_has(&text(""), &["Warning:", "network.bandwidth"]);
     assert!(!text("[machine]\nnetwork.bandwidth = '10Gbit/s'").contains("Warning:"));
@@ -177,19 +179,19 @@ fn a_sweep_over_a_throttle_shows_recovery_against_latency() {
     ];
     let report = run(&varied(plan(&[]), &vary));
     assert_has(
-        &report.document.text(),
+        &report.document.verbose_text(),
         &[
             "(recovery_ms",
             "Some runs have no value",
             "(produce_wait_ms_max",
             "behind",
-            "in the worst of 2 such cells",
+            "in 2 combinations",
         ],
     );
     assert_has(&report.read("heat-map-recovery_ms.svg"), &["no value"]);
     assert_has(
         &report.read("lines-recovery_ms.svg"),
-        &["num.replica.fetchers", "in sync after"],
+        &["num.replica.fetchers", "until all replicas were in sync"],
     );
 }
 
@@ -207,7 +209,7 @@ fn an_overload_is_named_with_both_rates() {
     let text = |rate: &str| {
         let producer =
             format!("producer = [{{ name = 'p', rate = '{rate}', record.bytes = 100000 }}]");
-        replay_text(&small(&producer)).document.text()
+        replay_text(&small(&producer)).document.verbose_text()
     };
     let parts = [
         "cannot keep up",
@@ -226,7 +228,7 @@ fn the_verdict_says_whether_a_backfill_caught_up() {
         let consumer = format!(
             "consumer = [{{ name = 'c', start = '{start}', auto.offset.reset = 'earliest' }}]"
         );
-        replay_text(&small(&consumer)).document.text()
+        replay_text(&small(&consumer)).document.verbose_text()
     };
     assert_has(&text("1s"), &["consumers caught up after 1"]);
     assert_has(&text("25s"), &["consumer had not caught up at the end"]);
@@ -261,7 +263,10 @@ fn the_verdict_counts_skipped_partitions() {
     let scenario =
         small("fault = [{ name = 'f', kind = 'reassignment', at = '5s', remove = 1, add = 3 }]");
     let report = replay_text(&scenario.replace("[1, 2]", "[[1, 2], [1, 3], [2, 3]]"));
-    assert_has(&report.document.text(), &["it skipped 1 partition with"]);
+    assert_has(
+        &report.document.verbose_text(),
+        &["it skipped 1 partition with"],
+    );
 }
 
 /// Broker 3 is 20 ms away from the other brokers and from a producer of 9 MB/s.
@@ -283,7 +288,7 @@ fn the_buffers_of_followers_and_of_producers_are_both_named() {
         " socket.receive.buffer.bytes",
         "net.core.rmem_max",
     ];
-    assert_has(&report.document.text(), &parts);
+    assert_has(&report.document.verbose_text(), &parts);
 }
 
 #[test]
@@ -292,7 +297,7 @@ fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
         "replica.socket.receive.buffer.bytes = -1\nsocket.send.buffer.bytes = -1",
         "client.library = 'librdkafka'\nsend.buffer.bytes = 50000",
     );
-    let text = report.document.text();
+    let text = report.document.verbose_text();
     assert_eq!(text.matches("while the socket").count(), 1, "{text}");
     assert_has(&text, &["librdkafka's"]);
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, Identity, RunTables, write_checks};
+use isrlab_reports::table::{EventFiles, Identity, RunTables, write_checks, write_map};
 use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{
     Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
@@ -185,6 +185,7 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     };
     tables.commit().unwrap();
     write_checks(&mut folder, identity, &results).unwrap();
+    write_map(&mut folder, &results).unwrap();
     let mut observed = observed.into_inner().unwrap();
     observed.retain(|run| run.record.seed == results.worst_cell().unwrap().worst_seed);
     observed.sort_by_key(|run| run.record.cell);

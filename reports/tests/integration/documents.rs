@@ -6,7 +6,7 @@ use crate::common::{assert_has, library, plan, run};
 
 /// Also checks that the lines fit 100 columns.
 fn text(name: &str) -> String {
-    let text = run(&library(name)).document.text();
+    let text = run(&library(name)).document.verbose_text();
     assert!(
         text.lines().all(|line| line.chars().count() <= 100),
         "{text}"
@@ -25,23 +25,29 @@ fn the_library_scenario_reads_as_recorded() {
 #[test]
 fn many_seeds_read_as_recorded() {
     let report = run(&plan(&["pre-4485", "kafka-2.5"], 3));
-    assert_data_eq!(report.document.text(), file!["../golden/seeds.txt"].raw());
+    assert_data_eq!(
+        report.document.verbose_text(),
+        file!["../golden/seeds.txt"].raw()
+    );
 }
 
 #[test]
 fn a_scenario_about_lags_begins_with_lags() {
     for (name, formula) in [("kafka-14112", "corrected-14112"), ("kip-1226", "kip-1226")] {
-        let text = text(name);
+        let text = run(&library(name)).document.text();
         let answer = format!("recommended formula is {formula}");
-        assert_has(text.lines().nth(2).unwrap(), &[&answer]);
-        assert!(!text.contains("Isr") && !text.contains('%'), "{text}");
+        assert_has(text.split("\n\n").nth(2).unwrap(), &[&answer]);
+        assert!(!text.contains("ISR") && !text.contains('%'), "{text}");
     }
 }
 
 #[test]
 fn a_scenario_about_timestamps_begins_with_its_records() {
     let (text, units) = (text("kafka-3026"), text("timestamps-units"));
-    assert_has(text.lines().nth(2).unwrap(), &["CreateTime with no limit"]);
+    assert_has(
+        text.split("\n\n").nth(2).unwrap(),
+        &["CreateTime with no limit"],
+    );
     assert_has(&text, &["create-time fast-2 30 s ahead 0 60 0"]);
     assert_has(&units, &["50.7 million years ahead", "(nanoseconds?)"]);
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use isrlab_reports::figure::{Data, Panel, Point, Row};
 use itertools::Itertools;
 
-use crate::common::{Report, library, plan_of, run, varied};
+use crate::common::{Report, library, plan_of, run, scripted, summary, varied};
 
 #[track_caller]
 fn assert_well_formed(svg: &str) {
@@ -92,6 +92,14 @@ fn points(row: &Row, name: &str) -> Vec<Point> {
         .collect()
 }
 
+fn bars(row: &Row, name: &str, lane: f64) -> Vec<(f64, f64)> {
+    let named = row.series.iter().filter(|it| it.name == name);
+    Vec::from_iter(named.flat_map(|it| match &it.data {
+        Data::Spans(y, spans) if (y.0..y.1).contains(&lane) => spans.clone(),
+        _ => Vec::new(),
+    }))
+}
+
 /// Compares a line of steps with the value of each row, just after the row's time.
 fn assert_steps(line: &[Point], rows: &[&Record], value: impl Fn(&Record) -> Option<f64>) {
     // The last value may have no length.
@@ -134,7 +142,7 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
     );
     assert!(rows[1].series.iter().any(|it| it.data == Data::Limit(10e3)));
     let table = report.rows("isr_changes.csv");
-    for (name, change) in [("left", "shrink"), ("joined", "expand")] {
+    for (name, change) in [("leaves the ISR", "shrink"), ("joins the ISR", "expand")] {
         let changes = select(&table, &[("partition", "0"), ("change", change)]);
         itertools::assert_equal(
             points(&rows[0], name).iter().map(|it| Some(it.0)),
@@ -153,8 +161,8 @@ fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
         (1, "maximum", "produce_wait_max_ms", 1.0),
         (1, "mean", "produce_wait_mean_ms", 1.0),
         (2, "under-replicated", "under_replicated_partitions", 1.0),
-        (2, "not writable", "unavailable_partitions", 1.0),
-        (2, "offline", "offline_partitions", 1.0),
+        (2, "outage", "unavailable_partitions", 1.0),
+        (2, "no elected leader", "offline_partitions", 1.0),
     ] {
         assert_steps(&points(&rows[row], name), &select(&table, &[]), |it| {
             Some(factor * number(it, column)?)
@@ -239,10 +247,17 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
         else {
             panic!("a map has only cells")
         };
-        // The lowest rate is in the top row, as in the text.
-        let mean = means[(2.0 * (1.0 - at.1) + at.0) as usize];
+        // The highest rate is in the top row.
+        let mean = means[(2.0 * at.1 + at.0) as usize];
         assert_eq!((*value, text.ends_with('*')), (Some(mean), mean > 400.0));
     }
+    let plotted = report.rows("map.csv");
+    let column = |name| Vec::from_iter(plotted.iter().filter_map(|it| number(it, name)));
+    assert_eq!(column("records_appended"), means);
+    assert_eq!(
+        column("producer.producer.requests_per_s"),
+        [20.0, 20.0, 10.0, 10.0]
+    );
     let lines = &panels(&report, "lines-records_appended")[0].rows[0];
     itertools::assert_equal(
         ["20", "10"]
@@ -252,6 +267,102 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
         means,
     );
     assert!(lines.series.iter().any(|it| it.data == Data::Limit(400.0)));
+}
+
+/// Sweeps a small flapping map, whose own values are 40 requests/s and a round trip of 400 ms.
+fn small_map(profiles: &[&str], plot: &str) -> Report {
+    let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml")
+        .replacen("2000/s", "40/s", 1)
+        .replace("2500us", "200ms");
+    let mut plan = plan_of(&text, "demo", profiles, 1);
+    plan.plots = vec![plot.parse().unwrap()];
+    let keys = [
+        "producer.p.arrivals.rate=10/s,20/s,40/s",
+        "link.follower.latency.median=50ms,100ms,200ms",
+    ];
+    run(&varied(plan, &keys))
+}
+
+#[test]
+fn the_regions_grow_upwards_equal_their_table_and_mark_the_scenario() {
+    let report = small_map(&["pre-4485"], "flapped");
+    let (table, runs) = (report.rows("map.csv"), report.rows("summary.csv"));
+    assert_eq!(table.iter().map(|it| &it["region"]).unique().count(), 3);
+    for series in &panels(&report, "heat-map-regions")[0].rows[0].series {
+        let Data::Cell {
+            at,
+            value,
+            is_marked,
+            ..
+        } = series.data
+        else {
+            panic!("a map has only cells")
+        };
+        let rate = ["40", "20", "10"][at.1 as usize];
+        let round_trip = ["100", "200", "400"][at.0 as usize];
+        let row = select(
+            &table,
+            &[
+                ("producer.p.arrivals.rate_per_s", rate),
+                ("round_trip_ms", round_trip),
+            ],
+        )[0];
+        let run = select(&runs, &[("cell", &row["cell"])])[0];
+        let region = match (&*run["isr_shrinks"], &*run["isr_flaps"]) {
+            ("0", _) => (Some(0.0), "stays"),
+            (_, "0") => (Some(2.0), "stays-out"),
+            _ => (Some(1.0), "flaps"),
+        };
+        assert_eq!((value, &*row["region"]), region);
+        assert_eq!(is_marked, (rate, round_trip) == ("40", "400"));
+        assert_eq!(row["marked"], is_marked.to_string());
+    }
+    let svg = report.read("heat-map-flapped.svg");
+    // With one seed, only the colour bar has 60 %.
+    for text in [
+        ">request rate (requests/s), log scale<",
+        ">round trip of a fetch (ms), log scale<",
+        ">60 %<",
+    ] {
+        assert!(svg.contains(text), "{text}");
+    }
+}
+
+/// The lines for 1 ms and 2 ms are equal only in the left panel.
+#[test]
+fn all_panels_of_lines_have_the_same_styles_and_one_legend() {
+    let mut plan = plan_of(crate::common::DEMO, "demo", &["pre-4485", "post-4485"], 1);
+    plan.plots = vec!["records_appended".parse().unwrap()];
+    let keys = [
+        "replica.fetch.backoff.ms=1ms,2ms,3ms",
+        "replica.lag.time.max.ms=5s,6s",
+    ];
+    let report = scripted(&varied(plan, &keys), |spec, _, _| {
+        let least = if spec.profile.name() == "pre-4485" {
+            2
+        } else {
+            0
+        };
+        let settings = &spec.replication;
+        let mut summary = summary();
+        summary.records_appended = settings.replica_lag_time_max.as_secs()
+            * settings.replica_fetch_backoff.as_millis().max(least);
+        summary
+    });
+    let svg = report.read("lines-records_appended.svg");
+    for text in [">replica.fetch.backoff.ms:<", ">3 ms<"] {
+        assert_eq!(svg.matches(text).count(), 1, "{text}");
+    }
+    let styles = |panel: &Panel| {
+        Vec::from_iter(panel.rows[0].series.iter().filter_map(|it| match it.data {
+            Data::Line { dash, .. } => Some((it.name.clone(), dash)),
+            _ => None,
+        }))
+    };
+    let [left, right] = panels(&report, "lines-records_appended") else {
+        panic!("each profile has a panel")
+    };
+    assert_eq!(styles(left), styles(right));
 }
 
 #[test]
@@ -264,7 +375,7 @@ fn the_lanes_of_logs_equal_their_table() {
         .unwrap();
     let panel = &isrlab_reports::figure::observed(&logs).unwrap().panels[1];
     assert_eq!(panel.title, "cr1x-0");
-    for (name, change) in [("left", "shrink"), ("joined", "expand")] {
+    for (name, change) in [("leaves the ISR", "shrink"), ("joins the ISR", "expand")] {
         let changes = select(
             &table,
             &[
@@ -280,6 +391,91 @@ fn the_lanes_of_logs_equal_their_table() {
     }
 }
 
+/// Broker 1 is fenced at 18.721 s. No line names another leader until 27.378 s.
+#[test]
+fn a_fenced_leader_does_not_lead_in_the_timeline_of_logs() {
+    let folder = "../kafka/validation/logs/4.4.0/unclean-election";
+    let logs = isrlab_kafka::logs::Logs::read(&[folder.into()]).unwrap();
+    let row = &isrlab_reports::figure::observed(&logs).unwrap().panels[0].rows[0];
+    assert_eq!(bars(row, "leader", 0.0).last().unwrap().1, 18_721.0);
+    assert_eq!(bars(row, "down or fenced", 1.0), [(9_843.0, 27_366.0)]);
+    assert_eq!(bars(row, "", 2.0), [(18_721.0, 27_378.0)]);
+}
+
+#[test]
+fn a_stop_is_drawn_until_the_broker_runs_again() {
+    for fault in [
+        "kind = 'power-loss'",
+        "kind = 'shutdown'\n'restart.after' = '9s'",
+    ] {
+        let text = format!(
+            "title = 't'\nduration = '40s'\nbrokers = 2\n[[topic]]\nname = 'a'\nreplicas = [1, 2]\n\
+             [[producer]]\nname = 'p'\nrate = '10/s'\n[[fault]]\nname = 'stop'\nbroker = 1\nat = '5s'\n{fault}"
+        );
+        let report = run(&plan_of(&text, "demo", &["kafka-4.4"], 1));
+        let events = report.rows("events.csv");
+        let time = |name| number(events.iter().find(|it| it["event"] == name)?, "time_ms");
+        let stop = time("broker-stopped").unwrap();
+        let restart = time("broker-started").unwrap_or(40e3);
+        let panel = &panels(&report, "timeline")[0];
+        assert_eq!(panel.faults[0].1, [(5e3, restart)]);
+        assert_eq!(
+            bars(&panel.rows[0], "down or paused", 0.0),
+            [(stop, restart)]
+        );
+        assert!(bars(&panel.rows[0], "leader", 0.0)[0].1 <= stop);
+
+        let intervals = report.rows("overview.csv");
+        let waits = intervals
+            .iter()
+            .filter_map(|it| number(it, "produce_wait_max_ms"));
+        let peak = isrlab_reports::human::duration(waits.fold(0.0, f64::max));
+        assert!(
+            report
+                .read("overview.svg")
+                .contains(&format!(">peak: {peak}<"))
+        );
+    }
+}
+
+#[test]
+fn each_line_of_a_replay_has_its_own_colour_in_all_panels() {
+    for figure in run(&crate::capacity::plan(&[])).figures {
+        let rows = figure.panels.iter().flat_map(|it| &it.rows);
+        let lines = rows
+            .flat_map(|it| &it.series)
+            .filter(|it| matches!(it.data, Data::Line { .. }));
+        let pairs = lines
+            .map(|it| (&it.name, &it.colour))
+            .unique()
+            .collect_vec();
+        assert!(pairs.iter().map(|it| it.0).all_unique(), "{pairs:?}");
+        assert!(pairs.iter().map(|it| it.1).all_unique(), "{pairs:?}");
+    }
+}
+
+/// The picture is the top row of each panel of the timeline, with titles for a newcomer.
+#[test]
+fn the_readme_shows_the_isr_of_the_first_command() {
+    let mut figures = run(&library("kafka-4485")).figures.into_iter();
+    let mut figure = figures.find(|it| it.name == "timeline").unwrap();
+    figure.title = "Three healthy brokers: which are in-sync replicas (ISR)?".into();
+    figure.caption.clear();
+    let titles = [("pre-4485", "With the bug"), ("post-4485", "With the fix")];
+    for (panel, (profile, title)) in figure.panels.iter_mut().zip_eq(titles) {
+        assert!(panel.title.contains(profile));
+        panel.title = title.into();
+        panel.rows.truncate(1);
+        panel.rows[0]
+            .series
+            .retain(|it| matches!(it.data, Data::Spans(..)));
+    }
+    snapbox::assert_data_eq!(
+        figure.svg_file().1,
+        snapbox::file!["../../../docs/readme.svg"].raw()
+    );
+}
+
 /// Broker 1 is elected from outside the ISR, between two samples.
 #[test]
 fn the_lanes_equal_the_events() {
@@ -291,22 +487,19 @@ fn the_lanes_equal_the_events() {
         &panels(&report, "timeline")[0].rows[0],
         report.rows("events.csv"),
     );
-    let bars = |name: &str, lane: f64| {
-        let named = row.series.iter().filter(|it| it.name == name);
-        Vec::from_iter(named.flat_map(|it| match &it.data {
-            Data::Spans(y, spans) if (y.0..y.1).contains(&lane) => spans.clone(),
-            _ => Vec::new(),
-        }))
-    };
     for election in select(&table, &[("event", "election")]) {
         let at = number(election, "time_ms").unwrap();
         if let Some(leader) = number(election, "new_leader") {
-            assert!(bars("leads", leader - 1.0).iter().any(|it| it.0 == at));
-            let isr = bars("in the ISR", leader - 1.0);
+            assert!(
+                bars(row, "leader", leader - 1.0)
+                    .iter()
+                    .any(|it| it.0 == at)
+            );
+            let isr = bars(row, "in the ISR", leader - 1.0);
             assert!(isr.iter().any(|it| (it.0..it.1).contains(&at)), "{at}");
         }
     }
-    let (outages, overview) = (bars("", 4.0), report.rows("overview.csv"));
+    let (outages, overview) = (bars(row, "", 4.0), report.rows("overview.csv"));
     assert!(!outages.is_empty());
     for (row, next) in overview.iter().tuple_windows() {
         let [from, until] = [row, next].map(|it| number(it, "time_ms").unwrap());

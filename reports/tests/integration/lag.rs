@@ -31,10 +31,11 @@ fn replay(until: &str, readers: &str) -> Document {
 
 #[track_caller]
 fn assert_reads(document: &Document, status: Mark, parts: &[&str]) {
-    let text = document.text();
+    let text = document.verbose_text();
     assert_eq!(document.verdict.mark, status, "{text}");
     assert!(
-        text.lines().all(|line| line.chars().count() <= 100),
+        text.lines()
+            .all(|line| line.chars().count() <= 100 || line.starts_with("  isrlab ")),
         "{text}"
     );
     assert_has(&text, parts);
@@ -42,7 +43,7 @@ fn assert_reads(document: &Document, status: Mark, parts: &[&str]) {
 
 /// Returns the cells of a formula: its error, whether it is monotone, and whether it reaches 0.
 fn judged(document: &Document, formula: &str) -> [String; 3] {
-    let text = document.text();
+    let text = document.verbose_text();
     let start = format!("{formula}  ");
     let row = text.lines().find(|it| it.starts_with(&start)).expect(&text);
     let cells = row.split("  ").map(str::trim).filter(|it| !it.is_empty());
@@ -54,7 +55,7 @@ fn a_healthy_mirror_is_green_and_its_lags_precede_the_results() {
     let document = replay("1h", &format!("{MIRROR}'target.latency' = '100ms'"));
     assert_reads(&document, Mark::Ok, &["mirror copy jobs-0", "keeps up"]);
     let sections = document.sections.iter().map(|it| it.id);
-    itertools::assert_equal(sections.take(2), ["backlog", "lag"]);
+    itertools::assert_equal(sections.take(1), ["lag"]);
     // Each poll has new records, and some are always in flight.
     assert_eq!(judged(&document, "corrected-14112")[1..], ["not tested"; 2]);
 }
@@ -64,7 +65,7 @@ fn the_scenarios_of_the_tickets_pass_with_other_seeds() {
     for (name, mark) in [("kafka-14112", Mark::Warning), ("kip-1226", Mark::Ok)] {
         let mut plan = library(name);
         plan.seeds.count = 5;
-        assert_reads(&run(&plan).document, mark, &["worst seed"]);
+        assert_reads(&run(&plan).document, mark, &["details show seed"]);
     }
 }
 
@@ -72,7 +73,7 @@ fn the_scenarios_of_the_tickets_pass_with_other_seeds() {
 fn the_findings_have_the_definitions_of_the_reports() {
     let page = include_str!("../../../docs/findings/lag.md");
     for sentence in [BACKLOG, ERROR, MONOTONE] {
-        assert_has(page, &[&format!("- {sentence}")]);
+        assert_has(&page.replace('*', ""), &[&format!("- {sentence}")]);
     }
 }
 
@@ -85,7 +86,7 @@ fn the_regular_waits_of_a_mirror_are_no_backlog() {
     ] {
         let text = scenario("1h", &format!("{MIRROR}{keys}")).replace("'20s'", "'59s'");
         assert_has(
-            &replay_under(&text, &["kafka-4.4"], 1).text(),
+            &replay_under(&text, &["kafka-4.4"], 1).verbose_text(),
             &["keeps up"],
         );
     }
@@ -95,7 +96,7 @@ fn the_regular_waits_of_a_mirror_are_no_backlog() {
 fn late_acknowledgements_are_counted() {
     // Polls of one record end at about 6 s, 12 s and 18 s.
     let keys = "max.poll.records = 1\nprocess.time = '6s'\nshare.record.lock.duration.ms = 5000";
-    let text = replay("1h", &format!("{GROUP}{keys}")).text();
+    let text = replay("1h", &format!("{GROUP}{keys}")).verbose_text();
     assert_has(&text, &["acknowledged 3 records too late"]);
 }
 
@@ -107,7 +108,9 @@ fn the_table_says_which_lags_reach_zero() {
         ["corrected-14112", "proposed-14112"].map(end),
         ["yes", "stays at 1"]
     );
-    assert!(!document.text().contains("last-polled") && document.page().contains("last-polled"));
+    assert!(
+        !document.verbose_text().contains("last-polled") && document.page().contains("last-polled")
+    );
 }
 
 #[test]
@@ -123,11 +126,14 @@ fn a_silent_mirror_is_a_warning_and_its_formulas_stay_in_the_table() {
 
 #[test]
 fn a_slow_group_falls_behind() {
-    let parts = ["backlog of 101", "crew jobs-0 101 101 5 5 never catches up"];
+    let parts = [
+        "backlog of 101",
+        "crew jobs-0 101 101 5 5 falls further behind",
+    ];
     let document = replay("1h", &format!("{GROUP}{SLOW}"));
     assert_reads(&document, Mark::Warning, &parts);
-    assert!(!document.text().contains("wrong"));
-    assert_has(&document.text(), &["follows the formula kip-1226"]);
+    assert!(!document.verbose_text().contains("wrong"));
+    assert_has(&document.verbose_text(), &["follows the formula kip-1226"]);
     assert!(!document.verdict.headline.contains("peaked"));
 }
 
@@ -143,21 +149,21 @@ fn a_stopped_mirror_reads_nothing() {
 fn the_duplicates_of_a_mirror_name_its_fault() {
     let fault = "[[fault]]\nname = 'oom'\nkind = 'mirror-crash'\nat = '5s'\nrestart.after = '3s'";
     assert_has(
-        &replay("1h", &format!("{MIRROR}{fault}")).text(),
+        &replay("1h", &format!("{MIRROR}{fault}")).verbose_text(),
         &["after fault oom"],
     );
 }
 
 #[test]
 fn a_shrinking_backlog_has_a_predicted_end() {
-    let parts = ["backlog of 51", "51 76 -5 5 gone at about 30"];
+    let parts = ["backlog of 51", "51 76 -5 5 catches up at ~30"];
     let document = replay("15s", &format!("{GROUP}{SLOW}"));
     assert_reads(&document, Mark::Warning, &parts);
 }
 
 #[test]
 fn a_finished_job_is_green_and_shows_its_start_offset_and_lag() {
-    let parts = ["crew jobs-0 0", "5 gone at 10.1 s 49 0"];
+    let parts = ["crew jobs-0 0", "5 caught up at 10.1 s 49 0"];
     assert_reads(&replay("5s", &format!("{GROUP}{SLOW}")), Mark::Ok, &parts);
 }
 
@@ -179,7 +185,10 @@ fn an_empty_backlog_is_a_warning_if_records_were_skipped() {
 fn a_lag_that_misses_a_failed_write_is_wrong() {
     let report = run(&library("share-lag-failed-writes"));
     assert_reads(&report.document, Mark::Warning, &["reported lag was wrong"]);
-    assert_eq!(judged(&report.document, "kip-1226")[1], "rose alone");
+    assert_eq!(
+        judged(&report.document, "kip-1226")[1],
+        "rose, unlike the backlog"
+    );
 }
 
 #[test]
@@ -267,7 +276,7 @@ fn records_before_the_first_offset_of_a_new_group_are_not_a_warning() {
 #[test]
 fn a_group_that_had_a_large_backlog_has_caught_up() {
     let group = format!("{GROUP}start = '10s'\n'share.auto.offset.reset' = 'earliest'");
-    let parts = ["peaked at 100", "gone at"];
+    let parts = ["peaked at 100", "caught up at"];
     assert_reads(&replay("1h", &group), Mark::Ok, &parts);
 }
 
@@ -292,7 +301,10 @@ fn stored_timestamps_far_from_the_true_time_are_a_warning() {
     ] {
         let document = replay_under(&with_clock(offset), &["kafka-3.6"], 1);
         assert_reads(&document, status, &[part]);
-        assert!(!document.text().contains("out of order"), "{offset}");
+        assert!(
+            !document.verdict.headline.contains("out of order"),
+            "{offset}"
+        );
     }
 }
 
@@ -308,7 +320,7 @@ fn a_sweep_leads_with_backlog_and_throughput() {
     );
     let parts = ["(mirror_backlog_", "(mirror_throughput_per_s"];
     assert_reads(&document, Mark::Ok, &parts);
-    let text = document.text();
+    let text = document.verbose_text();
     assert!(
         !text.contains("(isr_") && !text.contains("proposed-14112"),
         "{text}"
@@ -356,7 +368,11 @@ fn a_sweep_is_not_green_if_a_reader_or_a_timestamp_has_a_problem() {
             "timestamps were behind",
         ),
     ] {
-        assert_reads(&sweep(&text, vary), Mark::Warning, &[part, "in 1 cell"]);
+        assert_reads(
+            &sweep(&text, vary),
+            Mark::Warning,
+            &[part, "in 1 combination"],
+        );
     }
 }
 
@@ -369,7 +385,7 @@ fn the_worst_of_many_readers_leads_under_several_profiles_and_seeds() {
         &format!("{}{GROUP}{SLOW}", healthy.collect::<String>()),
     );
     let document = replay_under(&text, &["kafka-4.3", "kafka-4.4"], 2);
-    let parts = ["crew jobs-0 101", "never catches up", "20 of 22 rows"];
+    let parts = ["crew jobs-0 101", "falls further behind", "20 of 22 rows"];
     assert_reads(&document, Mark::Warning, &parts);
 }
 
@@ -429,15 +445,18 @@ fn a_crash_raises_the_lag_although_nothing_is_produced() {
     let text = format!("timer.phases = 'fixed'\n{text}");
     let document = replay_under(&text, &["kafka-4.4"], 1);
     assert_reads(&document, Mark::Ok, &[]);
-    assert_eq!(judged(&document, "corrected-14112")[1], "never rose");
+    assert_eq!(
+        judged(&document, "corrected-14112")[1],
+        "never rose (monotone)"
+    );
     let text = text + "[[fault]]\nname = 'kill'\nkind = 'mirror-crash'\nat = '12s'";
     let document = replay_under(&text, &["kafka-4.4"], 1);
-    assert_reads(&document, Mark::Warning, &["duplicated records: 20"]);
+    assert_reads(&document, Mark::Warning, &["records twice: 20"]);
     assert_eq!(
         judged(&document, "corrected-14112")[1],
         "rose, as did the backlog"
     );
-    assert_eq!(judged(&document, "flushed")[1], "never rose");
+    assert_eq!(judged(&document, "flushed")[1], "never rose (monotone)");
 }
 
 #[test]

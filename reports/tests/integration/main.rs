@@ -8,6 +8,7 @@ mod file_formats;
 mod folders;
 mod fuzz;
 mod lag;
+mod latency;
 mod logs;
 mod narrator;
 mod results;

@@ -4,7 +4,7 @@
 //! campaigns can run on different machines. Its seeds form *batches*. All runs of a batch see the
 //! corpus as it was at the end of the previous batch, so results do not depend on threads.
 //!
-//! Most seeds of a user's cluster run [thin](super::thin), and as written only if that could change the result.
+//! Most seeds of a user's cluster run [thin](super::thin), and at full load only if that could change the result.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -31,11 +31,11 @@ pub const BATCH_SEEDS: usize = 128;
 pub const CAMPAIGN_SEEDS: usize = 32_768;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
-/// One in this many seeds always runs as written, beginning with the first.
+/// One in this many seeds always runs at full load, beginning with the first.
 const AS_WRITTEN_ONE_IN: usize = 32;
 
 /// The name of the check that counts the runs with the user's own load. Its evidence says why they cannot be thin.
-pub const AS_WRITTEN: &str = "runs as written";
+pub const AS_WRITTEN: &str = "runs at full load";
 /// The name of the check that counts the seeds that only ran thin.
 pub(super) const THIN: &str = "thin runs";
 /// The name of the checks that count the thin runs with a finding, confirmed or not. The cause is the finding.
@@ -94,6 +94,8 @@ pub struct Example {
     pub text: String,
     /// The files in which it was saved, the smallest scenario first.
     pub files: Vec<String>,
+    /// What happens in the first of `files`, with one paragraph for each step. Empty until it is saved.
+    pub story: Vec<String>,
     /// How often the shrunk scenario fails with other seeds of the simulation.
     pub other_seeds: Option<SeedCount>,
     /// Whether shrinking showed that the expectation or invariant also fails without faults.
@@ -124,7 +126,7 @@ impl Example {
 struct Attempt {
     checks: Vec<Check>,
     visits: Vec<Visit>,
-    /// The scenario as written; `None` if it could not be drawn.
+    /// The full scenario; `None` if it could not be drawn.
     scenario: Option<Scenario>,
     is_thin: bool,
     /// Bugs of isrlab that only the thin run had. They get no example, because no file describes that run.
@@ -297,7 +299,7 @@ impl Campaign {
         Ok(())
     }
 
-    /// Gives a thin run the checks of its `repeat` as written, if it has one, and counts its own results.
+    /// Gives a thin run the checks of its `repeat` at full load, if it has one, and counts its own results.
     fn replace_thin_checks(&self, run: &mut Attempt, repeat: Option<Attempt>, strict: bool) {
         let thin = std::mem::take(&mut run.checks);
         let mut failures = thin.clone();
@@ -340,14 +342,14 @@ impl Campaign {
         match check.kind {
             CheckKind::Probe => Some(check),
             CheckKind::Guarantee if self.checks.iter().all(|it| it.check.name != check.name) => {
-                let reason = "no run as written reached it";
+                let reason = "no run at full load reached it";
                 Some(Check::not_tested(check.kind, check.name, reason))
             }
             _ => None,
         }
     }
 
-    /// Whether a thin run shows something that can change the result, and that no run as written has shown.
+    /// Whether a thin run shows something that can change the result, and that no run at full load has shown.
     fn needs_repeat(&self, run: &Attempt) -> bool {
         let is_new = |check: &Check| {
             let must_be_tested = check.kind.is_users()
@@ -381,6 +383,7 @@ impl Campaign {
                 seed,
                 text: String::new(),
                 files: Vec::new(),
+                story: Vec::new(),
                 other_seeds: None,
                 fails_without_faults: false,
             };
@@ -551,7 +554,7 @@ fuzz.kinds = ['crash', 'pause']";
 
     #[test]
     fn only_runs_as_written_decide() {
-        // Seed 5 runs as written, and 6 to 9 begin thin.
+        // Seed 5 runs at full load, and 6 to 9 begin thin.
         let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
             let is_thin = cell.spec.producers[0].arrivals.rate() < 50.0;
             let name = match (cell.scenario.seed(), is_thin) {

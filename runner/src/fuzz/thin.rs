@@ -1,6 +1,6 @@
 //! Thin runs: the faults of a scenario with a lower load and fewer equal partitions.
 //!
-//! A thin run decides no property or expectation. It guides the search, and selects seeds to run as written.
+//! A thin run decides no property or expectation. It guides the search, and selects seeds to run at full load.
 //! docs/guides/fuzzing.md describes them for users.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -413,7 +413,7 @@ impl FaultBuilder<'_> {
             return self.at.refuse(
                 "every",
                 if fault.effect.is_operation() {
-                    "is given for an operation"
+                    "is given for a fault with several steps"
                 } else {
                     "is given for a fault that waits for an event or a message"
                 },

@@ -83,7 +83,7 @@ pub(super) fn build(
         return at.refuse(
             key,
             message,
-            "a wait of at most the lag time; Kafka refuses to start with more",
+            "a wait of at most replica.lag.time.max.ms; Kafka refuses to start with more",
         );
     }
     Ok((settings, cluster))

@@ -1,10 +1,10 @@
-//! Measures how close a true condition came to being false.
+//! Measures how close a condition came to the opposite result.
 
 use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use serde::{Deserialize, Serialize};
 
-/// The distance of a value from a limit that it kept. A smaller margin is closer.
+/// The distance of a value from a limit that it kept or exceeded. A smaller margin is closer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Margin {
     /// In billionths of the limit, so that limits with different units can be compared.
@@ -13,7 +13,7 @@ pub struct Margin {
     pub value: String,
 }
 
-/// Returns the margins of the inequalities that decide a condition, the smallest first.
+/// Returns the margins of the comparisons that decide a condition, the smallest first.
 pub(super) fn margins<Q: Quantity>(
     condition: &Expression<Q>,
     read: &impl Fn(Q) -> Interval,
@@ -34,7 +34,11 @@ pub(super) fn margins<Q: Quantity>(
                 deciding.max().unwrap_or_default()
             }
         }
-        Expression::Binary(Less | AtMost | Greater | AtLeast, operands) => {
+        // Equal values have no distance.
+        Expression::Binary(Equal, _) if Interval::of(condition, read) == Interval::TRUE => {
+            Vec::new()
+        }
+        Expression::Binary(Less | AtMost | Greater | AtLeast | Equal, operands) => {
             let [left, right] = &**operands;
             Vec::from_iter(margin(left, right, read).or_else(|| margin(right, left, read)))
         }

@@ -267,7 +267,7 @@ impl Expectation {
                 None => evidence,
             },
             margins: match status {
-                Status::Held => self.margins(summary, observer),
+                Status::Held | Status::Violated => self.margins(summary, observer),
                 _ => Vec::new(),
             },
         }

@@ -92,7 +92,7 @@ pub struct Broker {
     /// How much longer it needs to resign or follow than to lead.
     ///
     /// Records that an old leader acknowledges meanwhile with `acks=1` are lost. The default has a
-    /// third of `metadata.time` as its median, and sigma 0.5. Default: a fitted share of
+    /// third of `metadata.time` as its median, and sigma 0.5. Default: a fitted fraction of
     /// `metadata.time`.
     #[serde(rename = "handover.time")]
     pub handover_time: Option<Delay>,

@@ -28,7 +28,7 @@ pub struct Consumer {
     /// limit.
     pub rate: Option<Rate>,
     /// The [client's version](versions.md#clients), such as `"3.5"`, which decides its defaults and
-    /// behaviour. Default: that of the brokers; `0.11` if an ISR profile is compared.
+    /// behaviour. Default: that of the brokers; `0.11` under a profile that is only an ISR rule.
     #[serde(rename = "client.version")]
     pub client_version: Option<ClientVersion>,
     /// The keys of [`ConsumerSettings`].

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Duration, ProfileName};
 
-/// A check of a run's results. It has exactly one of `holds`, `events` and `violates`.
+/// An expectation about the result of a run. It has exactly one of `holds`, `events` and `violates`.
 /// [Verdicts](verdicts.md#expectations) has an example, and says when it is not
 /// tested.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -19,7 +19,7 @@ pub struct Expect {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub under: Vec<ProfileName>,
-    /// A premise on faults or metrics, such as `fault("a")`.
+    /// What must happen for the expectation to be tested: a condition on faults or metrics, such as `fault("a")`.
     ///
     /// If it is false, the result is "not tested". One that names only faults does not excuse a
     /// failure. Default: none.

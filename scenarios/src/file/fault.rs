@@ -31,7 +31,8 @@ pub struct Fault {
     pub after: Option<FaultTrigger>,
     /// Time from the event in `after` to the fault. Default: no delay.
     pub delay: Option<Duration>,
-    /// The longest random delay of the start. Default: `"0s"`.
+    /// Delays the start randomly by up to this time. Without it, the fault starts at the same time in every
+    /// run. Default: `"0s"`.
     pub spread: Option<Duration>,
     /// Repeat interval, counted from `at`.
     ///
@@ -46,8 +47,8 @@ pub struct Fault {
     /// The `link-` kinds affect only the links to this broker, and need an id. Default: any broker,
     /// for the `link-` kinds and `hold`; all, for `rolling-restart`.
     pub broker: Option<BrokerRef>,
-    /// Several brokers, in place of `broker`; not for `hold`. A fault affects them at the same
-    /// time, and an operation in this order. Default: none.
+    /// Several brokers, in place of `broker`; not for `hold`. A rolling restart or a replacement takes them
+    /// in this order. Other faults affect them at the same time. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub brokers: Vec<ListedBroker>,
@@ -124,9 +125,9 @@ pub struct Fault {
     /// How long the fault lasts. Default: none.
     #[serde(rename = "for")]
     pub length: Option<NonZeroDuration>,
-    /// Time until the process starts again. It counts from the fault; for `shutdown` and
-    /// operations, from the end of the process. Default: never; immediately for operations and the
-    /// task of a mirror.
+    /// Time until the process starts again. It counts from the fault; for `shutdown`, `rolling-restart` and
+    /// `broker-replacement`, from the end of the process. Default: never; immediately for a rolling restart,
+    /// a replacement and a mirror.
     #[serde(rename = "restart.after")]
     pub restart_after: Option<NonZeroDuration>,
     /// Records that were appended this long before the power loss, or later, are lost. Default:

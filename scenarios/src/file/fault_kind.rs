@@ -118,13 +118,13 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["broker", "follower"]))]
     LagTimeout,
     /// An operator moves a partition to other brokers. Give `replicas` for one partition. `file`,
-    /// `add` and `remove` move many, as an operation.
+    /// `add` and `remove` move many.
     #[schemars(extend("x-allows" = ["replicas", "topic", "partition", "file", "add", "remove", "concurrency"]))]
     Reassignment,
-    /// An operation that stops one broker after another, and starts each again.
+    /// An operator stops one broker after another, and starts each again.
     #[schemars(extend("x-allows" = ["broker", "restart.after", "wait", "crash"]))]
     RollingRestart,
-    /// An operation that stops a broker, unless it is down already, and starts it with an empty
+    /// An operator stops a broker, unless it is down already, and starts it with an empty
     /// disk.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after", "wait", "crash"]))]
     BrokerReplacement,

@@ -58,10 +58,10 @@ pub struct Mirror {
     /// A restarted task continues from there. Default: `"1m"`.
     #[serde(rename = "offset.flush.interval.ms")]
     pub offset_flush_interval_ms: Option<Millis>,
-    /// How often the rule `end-offsets` asks for the end offset (KIP-971). Default: `"15s"`.
+    /// How often the formula `end-offsets` asks for the end offset (KIP-971). Default: `"15s"`.
     #[serde(rename = "replication.record.lag.metric.refresh.interval")]
     pub lag_refresh_interval: Option<NonZeroDuration>,
-    /// How long the rule `end-offsets` keeps the last replicated offset (KIP-971). Default:
+    /// How long the formula `end-offsets` keeps the last replicated offset (KIP-971). Default:
     /// forever, like -1 in Kafka.
     #[serde(rename = "replication.record.lag.metric.last-replicated-offset-ttl")]
     pub last_replicated_offset_ttl: Option<NonZeroDuration>,

@@ -76,9 +76,9 @@ pub(crate) const TABLES_MAX: u32 = 10_000;
 pub struct ScenarioFile {
     /// One line that says what the scenario shows.
     pub title: String,
-    /// A few lines that explain the results, and replace most of the report.
+    /// A few lines that introduce the scenario. `isrlab replay` prints them before the results.
     ///
-    /// `isrlab replay` prints the full report if a check does not pass or a setting is changed.
+    /// They are left out if the replay fails, or if a setting is changed.
     /// Default: nothing.
     pub summary: Option<String>,
     /// The background, in several lines. Default: nothing.
@@ -87,7 +87,7 @@ pub struct ScenarioFile {
     ///
     /// Events at exactly this time still count.
     pub duration: NonZeroDuration,
-    /// Whether the scenario is meant to end during an outage, a backlog or an operation. It is then
+    /// Whether the scenario is meant to end early, for example during an outage or a reassignment. It is then
     /// not reported as [cut short](verdicts.md#runs-settle). Default: `false`.
     #[serde(rename = "open.ended")]
     pub open_ended: Option<bool>,
@@ -104,11 +104,11 @@ pub struct ScenarioFile {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub allow: Vec<String>,
-    /// [Known defects](versions.md#known-defects) to add to every profile. Default: none.
+    /// [Known bugs](versions.md#known-bugs) to add to every profile. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub defects: Vec<Defect>,
-    /// Known defects to remove from every compared profile. Default: none.
+    /// Known bugs to remove from every compared profile. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub fixed: Vec<Defect>,

@@ -53,7 +53,7 @@ pub struct Producer {
     #[serde(rename = "record.bytes")]
     pub record_bytes: Option<Bytes>,
     /// The [client's version](versions.md#clients), such as `"3.5"`, which decides its defaults and
-    /// behaviour. Default: that of the brokers; `0.11` if an ISR profile is compared.
+    /// behaviour. Default: that of the brokers; `0.11` under a profile that is only an ISR rule.
     #[serde(rename = "client.version")]
     pub client_version: Option<ClientVersion>,
     /// The implementation. librdkafka has [other defaults](versions.md#clients). Default: `"java"`.

@@ -28,8 +28,9 @@ pub struct Rule {
     /// A formula for the lag of mirrors or share groups, such as `end_offset - lro - 1`. Only `name`,
     /// `about` and `parameters` can go with it. Default: the table is an ISR rule.
     pub lag: Option<String>,
-    /// The built-in rule below it when it runs alone. That rule decides where a key is absent, and
-    /// resets the followers' state after an election. On top of a profile, the profile does both.
+    /// The built-in rule that yours changes. It makes each decision that you leave out, and resets the
+    /// followers' state after an election. If your rule runs on top of a profile, that profile is the base
+    /// instead.
     /// Default: `"equal-leo"`.
     #[schemars(extend("x-type" = "profile"))]
     pub base: Option<IsrProfile>,
@@ -46,12 +47,12 @@ pub struct Rule {
     /// At each fetch of a follower outside the ISR: it joins. This condition sees `since_caught_up`
     /// and `timer` after the fetch. The controller may still refuse. Default: `"base"`.
     pub joins: Option<String>,
-    /// At each ISR check: the follower leaves the ISR. Default: `"base"`.
+    /// Whenever the leader looks for slow followers: this one leaves the ISR. Default: `"base"`.
     pub leaves: Option<String>,
     /// Whenever the leader computes the high watermark: it waits for the follower. Default: `"base"`.
     #[serde(rename = "high.watermark.waits")]
     pub high_watermark_waits: Option<String>,
-    /// The time between two ISR checks, such as `lag_time_max / 2`. Default: that of the base.
+    /// How often the leader looks for slow followers, such as `lag_time_max / 2`. Default: that of the base.
     #[serde(rename = "check.period")]
     pub check_period: Option<String>,
     /// Named integers and durations for the expressions. `--set` and `--vary` take

@@ -24,7 +24,7 @@ fn every_property_and_cause_is_documented() {
     use isrlab_sim::properties::Property;
     let page = include_str!("../../../docs/reference/verdicts.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
-        + "-->\n\n| guarantee | statement | premise |\n|---|---|---|\n";
+        + "-->\n\n| guarantee | statement | tested if |\n|---|---|---|\n";
     let mut self_checks = Vec::new();
     for property in Property::ALL {
         if property.is_self_check() {

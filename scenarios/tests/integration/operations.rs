@@ -392,7 +392,10 @@ fn mistakes_are_explained() {
             "kind = 'hold', message = 'fetch', for = '1s', brokers = 'all'",
             "one message",
         ),
-        ("kind = 'rolling-restart', every = '9s'", "an operation"),
+        (
+            "kind = 'rolling-restart', every = '9s'",
+            "a fault with several steps",
+        ),
         ("kind = 'rolling-restart', wait = 'isr'", "\"full-isr\""),
         ("kind = 'reassignment', add = 1", "changes no partition"),
         (

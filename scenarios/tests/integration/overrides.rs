@@ -112,7 +112,7 @@ fn wrong_overrides_are_named_as_such() {
         error("replica.lag.time.max.ms", "10"),
         "--set: settings.replica.lag.time.max.ms: makes replica.fetch.wait.max.ms (500ms) longer than \
          replica.lag.time.max.ms (10ms)\n   | replica.lag.time.max.ms=10\n   |                         ^^\n  \
-         accepted: a wait of at most the lag time; Kafka refuses to start with more"
+         accepted: a wait of at most replica.lag.time.max.ms; Kafka refuses to start with more"
     );
     assert_eq!(
         error("producer.p.record.byts", "5"),

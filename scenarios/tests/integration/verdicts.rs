@@ -236,7 +236,7 @@ fn a_premise_that_did_not_hold_is_named() {
     assert!(
         holds("isr_shrinks == 0", &idle)
             .evidence
-            .ends_with("had a follower to check")
+            .ends_with("slow followers in its ISR")
     );
     assert_statuses(
         &checked(),

@@ -233,7 +233,7 @@ impl Formula {
     pub fn about(&self) -> &'static str {
         use MirrorFormula::*;
         match self {
-            Self::Mirror(Proposed14112) => "KAFKA-14112 proposes it, and computes it at each poll.",
+            Self::Mirror(Proposed14112) => "KAFKA-14112 proposes it, with the opposite sign.",
             Self::Mirror(Corrected14112) => {
                 "It corrects KAFKA-14112: the end offset is one past the last record."
             }
@@ -242,7 +242,7 @@ impl Formula {
             }
             Self::Mirror(EndOffsets) => "KIP-971 proposes it, and reads the end offset on a timer.",
             Self::Mirror(Flushed) => {
-                "Its LRO is Connect's flushed offset, which released Kafka offers."
+                "It uses the lro that the mirror last saved (flushed). Kafka exposes only that one."
             }
             Self::Share(ShareFormula::EndMinusStart) => "A tool could compute it before KIP-1226.",
             Self::Share(ShareFormula::Kip1226) => "Kafka reports it from 4.2 on.",

@@ -166,7 +166,7 @@ properties! {
     }
     Guarantee AcknowledgedIsCommitted {
         name: "acked-by-isr",
-        sentence: "no record acknowledged with acks=all is at or above the high watermark",
+        sentence: "a record with acks=all is acknowledged only after it is committed",
         premise: "a record is acknowledged with acks=all",
         applies: |_| true,
     }
@@ -202,21 +202,21 @@ properties! {
     }
     Guarantee StaysInIsr {
         name: "stays-in-isr",
-        sentence: "an established leader never removes a follower that keeps up",
-        premise: "an ISR check finds a follower that keeps up",
+        sentence: "a leader never removes a follower that keeps up, except just after an election",
+        premise: "the leader looks for slow followers while one keeps up",
         // Before KIP-16 a burst of records removes a follower on purpose.
         applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages || it.profile.custom.is_some(),
     }
     Guarantee G1 {
         name: "g1",
-        sentence: "a member's log end was at or above the high watermark within the last lag time",
+        sentence: "each ISR member had all committed records at some time in the last replica.lag.time.max.ms",
         premise: "a follower is in the ISR, and a record is committed",
         applies: |_| true,
     }
     Guarantee LeavesInTime {
         name: "leaves-in-time",
-        sentence: "an ISR check removes each follower that has lacked a record for longer than replica.lag.time.max.ms",
-        premise: "a member lacks a record for longer than the lag time",
+        sentence: "when the leader looks for slow followers, it removes each that has lacked a record for longer than replica.lag.time.max.ms",
+        premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
         // Other rules, and KIP-501, keep such a follower on purpose.
         applies: |it| it.profile.custom.is_none()
             && !matches!(it.profile.isr_profile, IsrProfile::MaxMessages | IsrProfile::Proposed4485)
@@ -236,7 +236,7 @@ properties! {
     }
     Guarantee LagNeverUnderstated {
         name: "never-understated",
-        sentence: "a new lag (0 if negative) is at least the backlog, without records that arrived meanwhile",
+        sentence: "when it is computed, the lag (0 if negative) is at least the backlog, apart from records that have just arrived",
         premise: "a lag is reported",
         applies: |it| it.has_mirror || it.has_share_group,
     }
@@ -272,7 +272,7 @@ properties! {
     }
     Guarantee CommitsAcknowledged {
         name: "commits-acknowledged",
-        sentence: "a mirror commits past no unacknowledged record",
+        sentence: "a mirror saves an offset only after the target has acknowledged all records up to it",
         premise: "a task has an offset to commit",
         applies: |it| it.has_mirror,
     }

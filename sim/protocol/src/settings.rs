@@ -171,7 +171,7 @@ pub struct ReplicationSettings {
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub zookeeper_session_timeout: SimDuration,
-    /// Time between ISR checks. Only in isrlab. Default: `replica.lag.time.max.ms`; half of it from
+    /// How often a leader looks for slow followers. Only in isrlab. Default: `replica.lag.time.max.ms`; half of it from
     /// KAFKA-4485 (Kafka 0.10.2) on.
     #[serde(rename = "isr.check.period")]
     pub isr_check_period: Option<NonZeroDuration>,

@@ -215,7 +215,7 @@ pub(crate) enum Problem {
     UnknownUnit,
     #[error("has no unit")]
     NoUnit,
-    #[error("is not a whole number of nanoseconds")]
+    #[error("is shorter than a nanosecond, but not 0")]
     TooFine,
     #[error("is longer than the longest duration, 18446744073.709551615s")]
     TooLong,
@@ -225,9 +225,10 @@ impl FromStr for SimDuration {
     type Err = ParseDurationError;
 
     /// Parses a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5s`, `2m`, `1h`, `7d`.
+    /// Rounds to the nearest nanosecond, so that a script can pass a computed number.
     ///
     /// # Errors
-    /// Also if the value is not a whole number of nanoseconds, or is above [`SimDuration::MAX`].
+    /// Also if a positive value would be rounded to 0, or is above [`SimDuration::MAX`].
     fn from_str(text: &str) -> Result<SimDuration, ParseDurationError> {
         parse_nanos(text)
             .map(SimDuration)
@@ -264,26 +265,21 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
     };
     let whole: u64 = whole.parse().map_err(|_| Problem::TooLong)?;
     let whole_nanos = whole.checked_mul(nanos_per_unit).ok_or(Problem::TooLong)?;
-    let part_nanos = decimal_part(decimals.trim_end_matches('0'), nanos_per_unit)?;
-    whole_nanos.checked_add(part_nanos).ok_or(Problem::TooLong)
+    let decimals = decimals.trim_end_matches('0');
+    match whole_nanos.checked_add(decimal_part(decimals, nanos_per_unit)) {
+        None => Err(Problem::TooLong),
+        Some(0) if !decimals.is_empty() => Err(Problem::TooFine),
+        Some(nanos) => Ok(nanos),
+    }
 }
 
-/// `0.decimals` of a unit, in nanoseconds; exact or an error.
-fn decimal_part(decimals: &str, nanos_per_unit: u64) -> Result<u64, Problem> {
-    // A day is 864 × 10^11 ns, so up to 16 significant decimals can be exact. The limit prevents
-    // an overflow below.
-    if decimals.len() > 16 {
-        return Err(Problem::TooFine);
-    }
-    let numerator = decimals
-        .bytes()
-        .fold(0, |n, digit| n * 10 + u128::from(digit - b'0'));
-    let denominator = 10u128.pow(decimals.len() as u32);
-    let scaled = numerator * u128::from(nanos_per_unit);
-    if scaled % denominator != 0 {
-        return Err(Problem::TooFine);
-    }
-    Ok((scaled / denominator) as u64)
+/// Returns `0.decimals` of a unit, rounded to the nearest nanosecond.
+fn decimal_part(decimals: &str, nanos_per_unit: u64) -> u64 {
+    // Long multiplication from the last digit, so that no number of digits overflows.
+    let half_nanos = decimals.bytes().rev().fold(0, |carry, digit| {
+        (u64::from(digit - b'0') * 2 * nanos_per_unit + carry) / 10
+    });
+    half_nanos.div_ceil(2)
 }
 
 #[cfg(test)]
@@ -334,6 +330,15 @@ mod tests {
     }
 
     #[test]
+    fn durations_are_rounded_to_the_nearest_nanosecond() {
+        let nanos = |text: &str| text.parse::<SimDuration>().unwrap().as_nanos();
+        assert_eq!(nanos("31.622776601683793ms"), 31_622_777);
+        assert_eq!(nanos("0.30000000000000004s"), 300_000_000);
+        assert_eq!(nanos("0.99999999999999999999999d"), nanos("1d"));
+        assert_eq!([nanos("1.49ns"), nanos("1.5ns")], [1, 2]);
+    }
+
+    #[test]
     fn invalid_durations_are_rejected_with_a_reason() {
         let problem = |text: &str| text.parse::<SimDuration>().unwrap_err().problem;
         for text in [
@@ -347,7 +352,7 @@ mod tests {
         for text in ["1 s", "1sec", "1S", "1e3s", "1w", "1s "] {
             assert_eq!(problem(text), Problem::UnknownUnit, "{text:?}");
         }
-        for text in ["0.5ns", "1.0000000001s", "0.000000000000000000001h"] {
+        for text in ["0.4ns", "0.0000000001s", "0.000000000000000000001h"] {
             assert_eq!(problem(text), Problem::TooFine, "{text:?}");
         }
         for text in [

@@ -153,6 +153,8 @@ pub enum LagParts<'a> {
         described: Option<ShareOffset>,
         /// The records that left the backlog although no member ever accepted or rejected them.
         unprocessed: i64,
+        /// Whether records were deleted while they were waiting for a member.
+        has_deleted: bool,
     },
 }
 

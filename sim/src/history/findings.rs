@@ -3,7 +3,7 @@
 //! The final log of a partition is the log of its elected leader when the run ends. An allowance
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
-use super::{Health, LatencyQuantiles, Outages, Overview, Recovery};
+use super::{Health, LatencyDistribution, LatencyQuantiles, Outages, Overview, Recovery};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
 use crate::properties::Property;
@@ -30,6 +30,8 @@ pub struct Findings {
     pub latency: LatencyQuantiles,
     /// The latencies if failed and pending records wait forever (`u64::MAX`); `None` without such records.
     pub latency_at_worst: Option<LatencyQuantiles>,
+    /// The latency of every acknowledged record, and the number of the others.
+    pub latency_distribution: LatencyDistribution,
     /// The waits of records, and the periods in which they were late.
     pub outages: Outages,
     /// The partitions whose outage never ended: a late record still waits; or new records prolonged it until the

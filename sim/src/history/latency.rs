@@ -1,4 +1,4 @@
-//! Quantiles of a latency in constant memory.
+//! The distribution and the quantiles of a latency, in constant memory.
 //!
 //! The crate `hdrhistogram` gives the same values, and a test compares the two. But it allocates and scans
 //! every bucket up to the longest latency, which slows down the short runs of `isrlab fuzz`.
@@ -33,7 +33,48 @@ pub struct LatencyQuantiles {
     pub max_ns: u64,
 }
 
-#[derive(Clone, Debug)]
+/// The times from `send` to the acknowledgement, for all records of applications. Those of mirrors are left out.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct LatencyDistribution {
+    pub(super) acknowledged: LatencyRecorder,
+    /// The number of records for which the producer reported an error.
+    pub failed: u64,
+    /// The number of records that were neither acknowledged nor failed when the run ended.
+    pub pending: u64,
+}
+
+/// One step of a cumulative distribution function (CDF).
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct LatencyStep {
+    /// The latency in nanoseconds, rounded up by at most 0.1 %. That of the last step is exact.
+    pub latency_ns: u64,
+    /// The number of records with this latency; at least 1.
+    pub records: u64,
+    /// The fraction of all records that were acknowledged within this latency.
+    pub cumulative_fraction: f64,
+}
+
+impl LatencyDistribution {
+    /// Returns the number of records, including the failed and pending ones.
+    pub fn records(&self) -> u64 {
+        self.acknowledged.count() + self.failed + self.pending
+    }
+
+    /// Returns the CDF in ascending order. It ends below 1 if records failed or are pending.
+    pub fn steps(&self) -> impl Iterator<Item = LatencyStep> {
+        let (total, mut seen) = (self.records(), 0);
+        self.acknowledged.buckets().map(move |(bucket, records)| {
+            seen += records;
+            LatencyStep {
+                latency_ns: upper_bound(bucket).min(self.acknowledged.max_ns),
+                records,
+                cumulative_fraction: seen as f64 / total as f64,
+            }
+        })
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct LatencyRecorder {
     /// The number of records in each bucket. A short run uses few of the 25,000 buckets up to 30 s,
     /// so a page is added when it gets its first record.
@@ -101,6 +142,17 @@ impl LatencyRecorder {
         pages.filter_map(|(number, &index)| Some((number, &self.pages[usize::from(index?)])))
     }
 
+    /// Returns the buckets that have records, in ascending order, each with its number of records.
+    fn buckets(&self) -> impl Iterator<Item = (usize, u64)> {
+        self.used_pages()
+            .flat_map(|(number, page)| (number * PAGE_BUCKETS..).zip(page.iter().copied()))
+            .filter(|&(_, records)| records > 0)
+    }
+
+    fn count(&self) -> u64 {
+        self.pages.as_flattened().iter().sum()
+    }
+
     pub(crate) fn max_ns(&self) -> u64 {
         self.max_ns
     }
@@ -121,15 +173,12 @@ impl LatencyRecorder {
     }
 
     pub(crate) fn quantiles(&self) -> LatencyQuantiles {
-        let count: u64 = self.pages.as_flattened().iter().sum();
+        let count = self.count();
         if count == 0 {
             return LatencyQuantiles::default();
         }
         let (min_ns, max_ns) = (self.min_ns, self.max_ns);
-        let mut buckets = self
-            .used_pages()
-            .flat_map(|(number, page)| (number * PAGE_BUCKETS..).zip(page))
-            .filter(|(_, records)| **records > 0);
+        let mut buckets = self.buckets();
         let (mut bucket, mut seen) = (0, 0);
         // The shares ascend, so each search continues the one before.
         let quantile = |share: f64| {

@@ -155,11 +155,11 @@ pub struct Outages {
 
 impl Outages {
     /// The reason why a limit is not tested, if it is above 0 and below [`Self::on_time_max`].
-    pub const BELOW_THRESHOLD: &str =
-        "a period above the limit was too short to count; for outages, lower outage.threshold";
+    pub const BELOW_THRESHOLD: &str = "a short wait exceeded the limit, and this metric ignores short waits. To count shorter outages, lower outage.threshold";
 
     /// The reason why a limit is not tested, if it holds but [`Self::with_missed`] exceeds it.
-    pub const MISSED: &str = "the load missed a longer time in which a partition could not commit";
+    pub const MISSED: &str =
+        "a partition could not commit for longer than that, while no record was sent to it";
 
     /// Returns the outages if the load had missed none of [`Self::impaired`].
     pub fn with_missed(&self) -> Timelines {

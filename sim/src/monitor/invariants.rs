@@ -617,9 +617,8 @@ impl InvariantChecker {
         for check in &self.checks {
             let open = check.failing.iter().flatten().flatten();
             let ends_unknown = check.is_unknown.contains(&true);
-            let unknown = ends_unknown.then_some(
-                "it needs a value that was unknown at the end; try a premise such as in_isr",
-            );
+            let unknown = ends_unknown
+                .then_some("it needs a value that was unknown at the end; try premise = 'in_isr'");
             match (check.role, &check.result.violation) {
                 (Role::Own, _) => results.push(InvariantResult {
                     open: open.map(|&(since, _)| since).min(),
@@ -627,7 +626,7 @@ impl InvariantChecker {
                     ..check.result.clone()
                 }),
                 (Role::WorstCase(index), None) if results[index].is_tested => {
-                    results[index].untestable = Some("its premise never lasted for its time limit");
+                    results[index].untestable = Some("it never applied for as long as `within`");
                 }
                 (Role::WithMissed(index), violation)
                     if violation.is_some() || open.clone().count() > 0 =>

@@ -40,7 +40,7 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Body, Broker, Config, Consumer, KnownCause, NodeEvent, Replica};
 use crate::protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 use crate::spec::ClusterSpec;
-use crate::summary::RunSummary;
+use crate::summary::{ConsumerStats, RunSummary};
 use crate::view::View;
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
@@ -470,7 +470,9 @@ impl Monitor {
                 self.stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
             NodeEvent::TooLarge(setting) => *self.stats.too_large.entry(setting).or_default() += 1,
-            NodeEvent::ConsumerGap(gap) => self.on_consumer_gap(gap),
+            NodeEvent::ConsumerGap(partition, since) => {
+                self.on_consumer_gap(partition, since..out.now)
+            }
             NodeEvent::ConsumerMoved { is_rewind, .. } => {
                 self.stats.consumers.rewinds += u64::from(is_rewind)
             }
@@ -498,7 +500,12 @@ impl Monitor {
         self.record(partition, property, Evaluation::Violated(cause), out);
     }
 
-    fn on_consumer_gap(&mut self, gap: SimDuration) {
+    fn on_consumer_gap(&mut self, partition: PartitionIndex, time: std::ops::Range<SimTime>) {
+        let gap = time.end - time.start;
+        let listed = &mut self.stats.consumer_gaps;
+        if gap > ConsumerStats::LONG_GAP && listed.len() < ConsumerStats::LISTED_GAPS_MAX {
+            listed.push((partition, time));
+        }
         let longest = &mut self.stats.consumers.gap_max_ns;
         *longest = gap.as_nanos().max(*longest);
     }
@@ -602,7 +609,7 @@ impl Monitor {
             .map(|time| time.as_nanos());
         for (partition, offset, up_to_date) in consumers.iter().flat_map(Consumer::positions) {
             if view.latest_leader(partition).1.log_end_offset > offset {
-                self.on_consumer_gap(now - up_to_date);
+                self.on_consumer_gap(partition, up_to_date..now);
             }
         }
         let out = &mut Reporter {

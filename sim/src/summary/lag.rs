@@ -91,6 +91,8 @@ pub struct PartitionLag {
     pub described: Option<ShareOffset>,
     /// The records that a share group has passed and never processed.
     pub unprocessed: i64,
+    /// Whether records were deleted while they were waiting for a member.
+    pub has_deleted: bool,
     /// The number of a mirror's task, from 0.
     pub task: u32,
 }
@@ -180,10 +182,12 @@ impl ReaderSummary {
                 LagParts::Share {
                     described,
                     unprocessed,
+                    has_deleted,
                     ..
                 } => {
                     it.described = described;
                     it.unprocessed = unprocessed;
+                    it.has_deleted = has_deleted;
                 }
                 LagParts::Sum => {}
             }

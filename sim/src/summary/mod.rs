@@ -25,7 +25,9 @@ pub use operation::OperationSummary;
 pub use properties::PropertyHistory;
 pub(crate) use trend::Trend;
 
-use crate::engine::SimTime;
+use std::ops::Range;
+
+use crate::engine::{SimDuration, SimTime};
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
 use crate::protocol::quota::ThrottleSide;
@@ -146,6 +148,8 @@ pub struct RunSummary {
     pub producer_timestamps: Vec<TimestampStats>,
     /// The lags and waits of consumers.
     pub consumers: ConsumerStats,
+    /// The first 1,000 periods above [`ConsumerStats::LONG_GAP`] in which a consumer got no records of a partition.
+    pub consumer_gaps: Vec<(PartitionIndex, Range<SimTime>)>,
     /// The lags of mirrors and share groups.
     pub lag: LagSummary,
     /// Whether the faults had an effect, and the checks anything to test.
@@ -369,4 +373,10 @@ pub struct ConsumerStats {
     /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
     /// without consumers, or if one never caught up.
     pub caught_up_ns: Option<u64>,
+}
+
+impl ConsumerStats {
+    /// Reports mention a consumer that gets no records for longer than this.
+    pub const LONG_GAP: SimDuration = SimDuration::from_secs(2);
+    pub(crate) const LISTED_GAPS_MAX: usize = 1_000;
 }

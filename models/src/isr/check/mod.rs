@@ -50,7 +50,7 @@ struct ExpectedBound {
 }
 
 const PROFILE: &str = "\
-Check only this profile, or the rule and the lag time of a release such as kafka-3.9.1; repeatable \
+Check only this profile, or the ISR rule and replica.lag.time.max.ms of a release such as kafka-3.9.1; repeatable \
 [default: pre-4485, proposed-4485, post-4485 and equal-leo; equal-leo with --invariants]";
 
 const RULE: &str = "\
@@ -72,7 +72,7 @@ Broker 3 may stop, or with --reads behaves like broker 2 [default: diligent and 
 pub static CHECK: Check = Check {
     name: "isr",
     alias: Some("kafka-4485"),
-    about: "The guarantees of each ISR profile, and the promises of KAFKA-4485",
+    about: "Does the leader keep the right followers in the ISR? (KAFKA-4485)",
     parameters: &[
         Parameter::names("profile", || IsrProfile::NAMES.to_vec(), PROFILE)
             .covering(|profile| Some(profile.base_name())),
@@ -90,7 +90,7 @@ pub static CHECK: Check = Check {
         Parameter::names(
             "start",
             || Start::NAMES.to_vec(),
-            "Start with an established leader or with an election [default: both]",
+            "How a run starts. established: all followers are in sync. election: the leader is new [default: both]",
         ),
         Parameter::optional(
             "followers",
@@ -98,11 +98,11 @@ pub static CHECK: Check = Check {
         ),
         Parameter::optional(
             "lag",
-            "Number of ticks in replica.lag.time.max.ms. If it does not divide its default, a tick is 1 s [default: 4, or what your own durations need]",
+            "Time passes in ticks, and N ticks make replica.lag.time.max.ms. If N does not divide that setting's default, a tick is 1 s [default: 4, or what your own durations need]",
         ),
         Parameter::optional(
             "period",
-            "Ticks between two ISR checks [default: as in the profile]",
+            "The leader looks for slow followers every N ticks [default: as in the profile]",
         ),
         Parameter::optional(
             "gap",
@@ -204,20 +204,24 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
                 limits.timeout = Some(timeout.saturating_sub(started.elapsed()));
             }
             let budget = Budget::new(&limits, Some(states));
-            (index, analyse(setting, &counters, &coverage, &budget))
+            let mut searched = analyse(setting, &counters, &coverage, &budget);
+            if let Ok((report, found)) = &mut searched {
+                report.model = setting.to_string();
+                report.properties = found
+                    .iter()
+                    .map(|it| it.property(report, request))
+                    .collect();
+            }
+            (index, searched)
         },
         |(_, searched)| searched.as_ref().ok().map(|(report, _)| report),
     );
     searches.sort_by_key(|(index, _)| *index);
     let mut findings = Vec::new();
-    for (setting, (_, searched)) in settings.iter().zip(searches) {
-        let (mut report, found) =
+    for (index, searched) in searches {
+        let setting = &settings[index];
+        let (report, found) =
             searched.map_err(|error| CheckError::Contradiction(format!("{setting}: {error}")))?;
-        report.model = setting.to_string();
-        report.properties = found
-            .iter()
-            .map(|it| it.property(&report, request))
-            .collect();
         for (finding, property) in found.iter().zip(&report.properties) {
             results.matrix.push(finding.cell(property, results));
         }
@@ -243,8 +247,10 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
             .untested
             .extend(coverage.iter().flat_map(RuleCoverage::untested));
     }
-    results.summary = summary::warnings(&settings, results, own_timeout);
-    results.searched = summary::scope(&settings);
+    if !request.stops_at_counterexample {
+        results.summary = summary::warnings(&settings, results, own_timeout);
+        summary::describe_settings(&settings, results);
+    }
     Ok(())
 }
 
@@ -493,6 +499,7 @@ fn sentence(counter: &Counter, name: &str, statement: &str, findings: &[Finding]
         property: name.to_owned(),
         kind: info.kind,
         allowed: false,
+        violation: counter.harm.map(|harm| format!("the leader can {harm}")),
         results: profiles.filter_map(result).collect(),
     }
 }

@@ -130,7 +130,7 @@ fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
     if i64::from(lag) % isr_profile.rules().check_period_divisor != 0 && !values.is_given("period")
     {
         return Err(CheckError::Unrepresentable(format!(
-            "an ISR check at half of --lag {lag}; choose an even --lag, or give --period"
+            "looking for slow followers after half of --lag {lag}; choose an even --lag, or give --period"
         )));
     }
     let given = values.definitions.lag_time_ms();
@@ -140,7 +140,7 @@ fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
         (_, None) => 1_000,
         _ => {
             return Err(CheckError::Unrepresentable(format!(
-                "a lag time of {lag_ms} ms in {lag} ticks; choose a --lag that divides it"
+                "a replica.lag.time.max.ms of {lag_ms} ms in {lag} ticks; choose a --lag that divides it"
             )));
         }
     };

@@ -8,9 +8,9 @@ use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
 use crate::check::Results;
-use crate::check::summary::{enforced, passing, profiles_with};
+use crate::check::summary::{ISR, enforced, passing, profiles_with};
 use crate::isr::counter::Counter;
-use crate::isr::properties::{self, G1, G2, G2_AT_REMOVAL, STAYS_IN_ISR};
+use crate::isr::properties::{self, G1, G2, STAYS_IN_ISR};
 use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
@@ -20,7 +20,7 @@ pub(super) fn origin(setting: &Setting) -> &'static str {
         rule if rule.name() != setting.base_name => rule.name(),
         MaxMessages => "up to 0.8.2",
         Pre4485 => "0.9–0.10.1",
-        Proposed4485 => "the ticket",
+        Proposed4485 => "not released",
         Post4485 => "0.10.2",
         EpochStart => "2.0.1",
         EqualLeo => "since 2.1",
@@ -41,35 +41,59 @@ pub(super) fn summarize(results: &mut Results) {
         && rules(STAYS_IN_ISR, Verdict::Violated).contains(&Pre4485.name())
         && rules(STAYS_IN_ISR, Verdict::Holds).contains(&Post4485.name())
     {
-        lines.push("The fix works: pre-4485 removes a follower that keeps up, and post-4485, as merged, does not.".to_owned());
+        lines.push("Kafka's fix works. In runs without an election, pre-4485 can remove a follower that keeps up, and post-4485 cannot.".to_owned());
         violating.retain(|rule| *rule != Pre4485.name());
     }
-    lines.extend(violating.iter().map(|rule| failures(results, rule)));
+    lines.extend(violating.iter().flat_map(|rule| failures(results, rule)));
     if !results.survey {
         lines.extend(passing(results));
     } else if results.reports.iter().all(|it| it.is_complete()) {
-        let [g1, g2, at_removal] =
-            [G1, G2, G2_AT_REMOVAL].map(|counter| match rules(counter, Verdict::Holds) {
-                holding if holding.is_empty() => "none".to_owned(),
-                holding if holding.len() == results.origins.len() => "each profile".to_owned(),
-                holding => listed(&holding, "and"),
-            });
-        lines.push(format!("The ticket's G1 holds under {g1}, G2 under {g2}, and G2 at a removal under {at_removal}."));
+        let promises = [
+            (
+                G1,
+                "first",
+                "ISR members have recently had all committed records",
+            ),
+            (
+                G2,
+                "second",
+                "a follower that has recently read everything is in the ISR",
+            ),
+        ];
+        for (counter, ordinal, promise) in promises {
+            let kept = match rules(counter, Verdict::Holds) {
+                holding if holding.is_empty() => "No profile keeps it".to_owned(),
+                holding if holding.len() == results.origins.len() => {
+                    "Every profile keeps it".to_owned()
+                }
+                holding => format!("It holds under {}", listed(&holding, "and")),
+            };
+            lines.push(format!(
+                "The ticket's {ordinal} promise is that {promise} ({}). {kept}.",
+                counter.info.name
+            ));
+        }
     }
     results.summary.splice(..0, lines);
+    results.secondary = &["high-watermark-advances", "g1-strict", "g2-at-removal"];
 }
 
-/// Says what can go wrong under a rule that violates a guarantee.
-fn failures(results: &Results, rule: &str) -> String {
+/// Says what can go wrong under a rule, with a sentence for each guarantee that it violates.
+fn failures(results: &Results, rule: &str) -> Vec<String> {
     let violated =
         enforced(results).filter(|it| it.profiles_with(Verdict::Violated).contains(&rule));
-    let phrases = violated.map(|sentence| {
+    let sentences = violated.enumerate().map(|(index, sentence)| {
         let name = &sentence.property;
         let counter = properties::ALL.iter().find(|it| it.info.name == name);
-        let harm = counter.and_then(|it| it.harm);
-        harm.map_or_else(|| format!("violate {name}"), str::to_owned)
+        let harm = counter
+            .and_then(|it| it.harm)
+            .map_or_else(|| format!("violate {name}"), str::to_owned);
+        match index {
+            0 => format!("Under {rule}, the leader can {harm}."),
+            _ => format!("It can also {harm}."),
+        }
     });
-    format!("{rule} can {}.", listed(&phrases.collect_vec(), "and"))
+    sentences.collect()
 }
 
 /// Warns of events that a model leaves out, and of searches that did not finish. Each setting has one report.
@@ -121,14 +145,46 @@ pub(super) fn warnings(
     lines
 }
 
+/// Defines the terms and the profiles of the results, and says what was searched.
+pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
+    results.terms = vec![ISR.to_owned()];
+    results.terms.extend(for_each_subject(settings, terms_of));
+    let profiles = settings.iter().map(|it| (it.profile_name(), about(it)));
+    results.define(
+        "Profiles (the versions of Kafka's rule that were checked)",
+        profiles.unique(),
+    );
+    results.searched = for_each_subject(settings, scope_of);
+}
+
+/// Defines a setting's profile.
+fn about(setting: &Setting) -> String {
+    if setting.own_rule().is_some() {
+        return format!("Your rule, on top of {}.", setting.base_name);
+    }
+    let about = match setting.isr_profile {
+        MaxMessages => "The oldest rule. It limits how many records a follower may lack.",
+        Pre4485 => "The rule with the bug that the ticket KAFKA-4485 reports.",
+        Proposed4485 => "The fix that the ticket proposes.",
+        Post4485 => "The fix that Kafka released.",
+        EpochStart => {
+            "The released fix. To join, a follower also needs the records of earlier leaders."
+        }
+        EqualLeo => {
+            "Today's rule. It has the fix, and never removes a follower known to have all records."
+        }
+    };
+    about.to_owned()
+}
+
 /// Describes the settings. A sentence names the rules and invariants that it is about, unless it is about all.
-pub(super) fn scope(settings: &[Setting]) -> Vec<String> {
+fn for_each_subject(settings: &[Setting], describe: fn(&[&Setting]) -> Vec<String>) -> Vec<String> {
     let subjects = settings
         .iter()
         .map(Setting::subject)
         .unique()
         .map(|subject| {
-            let sentences = scope_of(
+            let sentences = describe(
                 &settings
                     .iter()
                     .filter(|it| it.subject() == subject)
@@ -155,13 +211,28 @@ pub(super) fn scope(settings: &[Setting]) -> Vec<String> {
     }))
 }
 
+/// Defines the times that the properties of one rule or invariant refer to.
+fn terms_of(settings: &[&Setting]) -> Vec<String> {
+    let setting = settings[0];
+    let reads = setting.reads.map_or("all new records".to_owned(), |it| {
+        format!("up to {}", counted(setting.records(it.records), "record"))
+    });
+    vec![
+        format!(
+            "A follower may stay behind for {} (replica.lag.time.max.ms).",
+            setting.time(setting.lag)
+        ),
+        format!(
+            "A follower \"keeps up\" if it fetches {reads} at least every {}.",
+            setting.time(setting.gap)
+        ),
+    ]
+}
+
 /// Describes the settings of one rule or invariant.
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
     let setting = settings[0];
     let records = |batches: u8| counted(setting.records(batches), "record");
-    let reads = setting.reads.map_or("to the log end".to_owned(), |it| {
-        format!("up to {}", records(it.records))
-    });
     let followers = match settings
         .iter()
         .map(|it| it.followers)
@@ -177,20 +248,15 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         .map(|it| it.start)
         .unique()
         .map(|start| match start {
-            Start::Established => "an established",
-            Start::Election => "a new",
+            Start::Established => "in sync",
+            Start::Election => "with an election",
         });
     let mut lines = vec![
         format!(
-            "The lag time is {}. A follower keeps up if it reads {reads} at least every {}.",
-            setting.time(setting.lag),
-            setting.time(setting.gap)
-        ),
-        format!(
-            "Runs have any length, ticks of {}, {followers}, and {} leader.",
-            setting.time(1),
+            "Each run has {followers}, and no time limit. It starts {}.",
             starts.join(" or ")
         ),
+        format!("Time passes in ticks of {}.", setting.time(1)),
     ];
     let (batch, far) = (setting.records(1), setting.abstraction().far());
     if setting.steady || setting.writes < far || setting.reads.is_some() {

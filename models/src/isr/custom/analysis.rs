@@ -60,7 +60,7 @@ enum Refusal {
     #[error("time does not exist, because runs have any length; use `within`")]
     Time,
     #[error(
-        "has_leader is always true, because the model never loses its leader; use it only in the premise, or use `isrlab fuzz`"
+        "has_leader is always true, because the model never loses its leader; use it only in `premise`, or use `isrlab fuzz`"
     )]
     HasLeader,
     #[error("writable does not exist, because the model has no outages; use `isrlab fuzz`")]

@@ -3,18 +3,20 @@
 use isrlab_checker::trace::{Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
 
+use crate::isr::counter::Limit;
 use crate::isr::model::{IsrModel, Monitor, MonitoredState};
 use crate::isr::state::UNKNOWN;
 use crate::isr::step::Action;
 use crate::macros::action_kinds_from_variants;
+use crate::text::counted;
 
 impl IsrModel {
     /// Formats a distance below the leader's log end offset, in records.
     fn format_below_leo(&self, distance: u8) -> String {
         match distance {
             UNKNOWN => "unknown".to_owned(),
-            0 => "LEO".to_owned(),
-            _ => format!("LEO − {}", self.setting.records(distance)),
+            0 => "the leader's log end".to_owned(),
+            _ => format!("the leader's log end − {}", self.setting.records(distance)),
         }
     }
 
@@ -64,29 +66,35 @@ impl Describe for IsrModel {
                 self.format_below_leo(state.high_watermark),
             ),
             Variable::new("ISR", Value::set(members)),
-            Variable::new("next ISR check in", setting.time(until_check)),
+            Variable::new(
+                "time until the leader looks for slow followers",
+                setting.time(until_check),
+            ),
         ];
         let kept = setting.abstraction();
         for (broker, follower) in (2..).zip(&state.followers[..setting.followers.into()]) {
             let offsets = [
                 ("log end", follower.actual_leo),
                 ("last fetch offset", follower.known_leo),
-                ("LEO at its last fetch", follower.leader_leo_at_fetch),
+                (
+                    "where the leader's log ended at its last fetch",
+                    follower.leader_leo_at_fetch,
+                ),
             ];
             let ages = [
                 (
-                    "since caught up",
+                    "time since it counted as caught up",
                     follower.caught_up_age,
                     kept.caught_up_cap,
                 ),
                 // The age of a diligent follower's fetch is always exact.
                 (
-                    "since its last fetch",
+                    "time since its last fetch",
                     follower.fetch_age,
                     setting.fetch_cap(follower.diligent) + u8::from(follower.diligent),
                 ),
                 (
-                    "since its ISR change",
+                    "time since it joined or left the ISR",
                     follower.isr_change_age,
                     kept.isr_change_cap,
                 ),
@@ -103,17 +111,27 @@ impl Describe for IsrModel {
                     .map(|(name, value)| Variable::new(format!("broker {broker}: {name}"), value)),
             );
         }
-        for (&Monitor { counter, max, .. }, value) in self.monitors.iter().zip(monitored.values) {
-            let [value, max] = [value, max].map(|it| {
-                if counter.is_duration(setting) {
-                    setting.time(it)
-                } else {
-                    it.to_string()
-                }
-            });
+        let violated = self.results(monitored).violated;
+        for (index, &Monitor { counter, max, .. }) in self.monitors.iter().enumerate() {
+            let value = monitored.values[index];
+            let mut status = if violated >> index & 1 == 1 {
+                "violated"
+            } else {
+                "holds in this state"
+            }
+            .to_owned();
+            if counter.is_duration(setting) {
+                status += &format!(
+                    " ({} so far, of at most {})",
+                    setting.time(value),
+                    setting.time(max)
+                );
+            } else if counter.limit == Limit::FiniteRemovals {
+                status += &format!(" ({} so far, of at most {max})", counted(value, "removal"));
+            }
             variables.push(Variable::new(
-                format!("{}, with a limit of {max}", counter.name_in(setting)),
-                value,
+                format!("property {}", counter.name_in(setting)),
+                status,
             ));
         }
         variables

@@ -7,7 +7,7 @@ pub(super) mod schedule;
 use std::ops::Range;
 
 use isrlab_checker::trace::{Change, Message, Step, Trace, Value, Variable, ViolatedProperty};
-use isrlab_sim::protocol::ReplicaSet;
+use isrlab_sim::protocol::{IsrProfile, ReplicaSet};
 use itertools::Itertools;
 use strum::VariantNames;
 
@@ -116,12 +116,11 @@ impl Witness {
         let forever = if self.rounds.is_empty() {
             ""
         } else {
-            " There is no limit to that."
+            " This can go on forever."
         };
-        vec![
-            format!("At {} {finding}.{forever}", setting.time(end.tick)),
-            describe_state(end),
-        ]
+        let mut sentences = vec![format!("At {} {finding}.{forever}", setting.time(end.tick))];
+        sentences.extend(self.counter.shows_commits.then(|| describe_state(end)));
+        sentences
     }
 }
 
@@ -140,26 +139,25 @@ impl Story<'_> {
         let setting = &self.witness.setting;
         let state = &self.states[0];
         let leader = match setting.start {
+            Start::Established if setting.followers == 1 => {
+                "Broker 1 is the leader, and its follower, broker 2, is caught up.".to_owned()
+            }
             Start::Established => {
-                "Broker 1 is the leader, and each follower has just fetched.".to_owned()
+                "Broker 1 is the leader, and its followers, brokers 2 and 3, are caught up."
+                    .to_owned()
             }
             Start::Election => {
                 let follower = |index: usize| {
                     format!("{} {}", broker(index + 1), caught_up(setting, state, index))
                 };
                 format!(
-                    "Broker 1 has just been elected. In its view {}.",
-                    (0..state.actual_leo.len()).map(follower).join(", and ")
+                    "Broker 1 has just been elected. In its view {}. {}",
+                    (0..state.actual_leo.len()).map(follower).join(", and "),
+                    describe_state(state)
                 )
             }
         };
-        format!(
-            "{leader} {} The lag time is {}, and the ISR check runs every {}, first at {}.",
-            describe_state(state),
-            setting.time(setting.lag),
-            setting.time(setting.period),
-            setting.time((setting.period - self.witness.start.phase) % setting.period)
-        )
+        format!("{leader} {}", describe_rule(setting))
     }
 
     /// Whether the action at `index` is a tick, or an ISR check without an effect.
@@ -184,7 +182,11 @@ impl Story<'_> {
             let (at, ticks) = (setting.time(before.tick), after.tick - before.tick);
             let is_last = end == actions.len();
             if pause_end == index || is_last && ticks == 0 {
-                let text = capitalize(&describe_action(setting, actions[index], before, after));
+                let mut text = capitalize(&describe_action(setting, actions[index], before, after));
+                let committed = before.high_watermark..after.high_watermark;
+                if self.witness.counter.shows_commits && !committed.is_empty() {
+                    text += &format!(". The leader commits {}", records(committed));
+                }
                 self.push(format!("{at}: {text}."), Some(actions[index]), end);
             } else if ticks > setting.gap.into() || is_last {
                 let subject = if setting.followers == 1 {
@@ -240,6 +242,39 @@ impl Story<'_> {
     }
 }
 
+/// Says when the leader removes a follower.
+fn describe_rule(setting: &Setting) -> String {
+    let [period, limit] = [setting.period, setting.lag].map(|ticks| setting.time(ticks));
+    if setting.own_rule().is_some() {
+        return format!(
+            "Every {period}, the leader removes followers from the ISR by your rule. replica.lag.time.max.ms is {limit}."
+        );
+    }
+    let caught_up = match setting.isr_profile {
+        IsrProfile::MaxMessages => {
+            "at every fetch, but is also removed if it lacks too many records"
+        }
+        IsrProfile::Pre4485 => "only when its fetch finds no new record",
+        IsrProfile::Proposed4485 => {
+            "when it starts a fetch with all committed records, and all that existed at its previous fetch"
+        }
+        IsrProfile::Post4485 | IsrProfile::EpochStart | IsrProfile::EqualLeo => {
+            "when a fetch reads all records. If there were new ones, the leader learns that only from the next fetch"
+        }
+    };
+    format!(
+        "A follower counts as caught up {caught_up}. Every {period}, the leader removes followers that have not caught up for more than {limit}."
+    )
+}
+
+/// Names the records at these offsets, of which there is at least one.
+fn records(offsets: Range<i64>) -> String {
+    match (offsets.start, offsets.end - 1) {
+        (first, last) if first == last => format!("record {first}"),
+        (first, last) => format!("records {first} to {last}"),
+    }
+}
+
 fn isr(members: ReplicaSet) -> String {
     format!("[{}]", members.iter().map(|slot| slot + 1).join(", "))
 }
@@ -266,7 +301,7 @@ fn describe_state(state: &Snapshot) -> String {
 fn caught_up(setting: &Setting, state: &Snapshot, index: usize) -> String {
     match state.caught_up_age[index] {
         Some(0) => "is caught up".to_owned(),
-        Some(ticks) => format!("was last caught up {} ago", setting.time(ticks)),
+        Some(ticks) => format!("last counted as caught up {} ago", setting.time(ticks)),
         None => format!(
             "has not been caught up for more than {}",
             setting.time(setting.caught_up_cap() - 1)
@@ -274,7 +309,7 @@ fn caught_up(setting: &Setting, state: &Snapshot, index: usize) -> String {
     }
 }
 
-/// Describes an action and its effects, in lower case and without a final full stop.
+/// Describes an action and its effects on the ISR, in lower case and without a final full stop.
 pub(super) fn describe_action(
     setting: &Setting,
     action: Action,
@@ -284,15 +319,27 @@ pub(super) fn describe_action(
     let removed = before.isr.without(after.isr);
     let leo = after.log_end_offset;
     let mut text = match action {
-        Action::Append(_) => format!("{}, so its log ends at {leo}", action.label(setting)),
+        Action::Append(_) => format!("the leader appends {}", records(before.log_end_offset..leo)),
         Action::Fetch(slot) | Action::Return(slot) => {
-            let [from, to] = [before, after].map(|it| it.actual_leo[usize::from(slot) - 1]);
+            let index = usize::from(slot) - 1;
+            let [from, to] = [before, after].map(|it| it.actual_leo[index]);
             let read = match (from == leo, to == leo) {
-                (true, _) => "which is the log end".to_owned(),
-                (_, true) => "and reads to the log end".to_owned(),
-                _ => format!("and reads to offset {to}"),
+                (true, _) => "and finds no new record".to_owned(),
+                (_, true) => format!("{}, and now has all records", records(from..to)),
+                _ => format!(
+                    "{}, and still lacks {}",
+                    records(from..to),
+                    records(to..leo)
+                ),
             };
-            format!("{} fetches from offset {from}, {read}", broker(slot))
+            let status = match after.caught_up_age[index] {
+                Some(0) => "counts as caught up".to_owned(),
+                age @ Some(ticks) if age != before.caught_up_age[index] => {
+                    format!("counts as caught up as of {} ago", setting.time(ticks))
+                }
+                _ => "does not count as caught up".to_owned(),
+            };
+            format!("{} fetches {read}. It {status}", broker(slot))
         }
         Action::Check if !removed.is_empty() => {
             let reason = |slot: usize| {
@@ -312,7 +359,7 @@ pub(super) fn describe_action(
                 )
             };
             format!(
-                "the ISR check removes {}",
+                "the leader removes {}",
                 removed.iter().map(reason).join(", and ")
             )
         }
@@ -323,9 +370,6 @@ pub(super) fn describe_action(
     }
     if !after.isr.is_subset_of(before.isr) {
         text += ". It joins the ISR";
-    }
-    if after.high_watermark != before.high_watermark {
-        text += &format!(". The high watermark is {}", after.high_watermark);
     }
     text
 }

@@ -19,7 +19,7 @@ const HARMLESS_BYTES: f64 = 1e9;
 const FOLLOWER_BUFFER: &str = "replica.socket.receive.buffer.bytes";
 
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {
-    let mut blocks = details.table(
+    let table = details.table(
         ["bottleneck", "was the limit for", "more like it", "setting"],
         |run| {
             // Followers, producers and consumers have different buffers, so each gets a row.
@@ -47,6 +47,18 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
             rows.collect()
         },
     );
+    let main = details.notes(|run| {
+        Vec::from_iter(bottlenecks(run).max_by_key(|it| it.time).map(|it| {
+            let setting = human::in_brackets("", it.setting.iter());
+            format!(
+                "the main bottleneck was {}{setting}, for {}",
+                it.name,
+                length(it.time)
+            )
+        }))
+    });
+    let mut blocks = vec![Block::verbose(table)];
+    blocks.extend(main.into_iter().map(Block::brief));
     blocks.extend(details.notes(|run| {
         let has_limits = run.spec.has_limits() || !run.end_of_load().bottlenecks().is_empty();
         let of_limits = [overload(run), catch_up(run), bystanders(run)]
@@ -100,12 +112,12 @@ fn operation(operation: &OperationSummary) -> String {
     };
     match operation.finished.zip(operation.duration()) {
         Some((at, took)) => format!(
-            "the operation {name} took {} for {steps} and finished at {}{skipped}",
+            "\"{name}\" took {} for {steps} and finished at {}{skipped}",
             length(took),
             human::moment(ms(at.as_nanos()))
         ),
         None => format!(
-            "the operation {name} had completed {} of {steps} at the end{skipped}",
+            "\"{name}\" had completed {} of {steps} at the end{skipped}",
             human::count(operation.steps_completed)
         ),
     }

@@ -2,22 +2,16 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{
-    CheckKind, CheckTotal, Finding, NOT_OBSERVED, ONLY_IF, Outcome, Plan, Results, Status,
-};
-use isrlab_sim::protocol::Profile;
+use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Plan, Results, Status};
 use itertools::Itertools;
 
-use super::NAMED_MAX;
 use crate::document::{self, Block, Item, Section};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, joined, listed};
-use crate::wording::{clause, evidence};
+use crate::wording::{clause, evidence, stated};
 
 /// The maximum number of different results that are quoted for one check.
 const QUOTED_MAX: usize = 4;
-/// Replaces the premise of each guarantee that was never evaluated.
-const NO_PREMISE: &str = "checks.csv has the premises";
 pub(crate) const HOW_TO_RESUME: &str =
     "The same command continues the runs, unless it writes no files.";
 
@@ -77,7 +71,7 @@ pub(crate) fn result_in(results: &Results, cell: usize, name: &str) -> &'static 
     }
 }
 
-/// Whether the scenario's summary and the table of results explain every violation. Then only the page has the details.
+/// Whether the scenario's summary and the table of results explain every violation. Then their list is only a detail.
 pub(crate) fn is_brief(results: &Results) -> bool {
     let plan = &results.plan;
     let has_column =
@@ -85,8 +79,15 @@ pub(crate) fn is_brief(results: &Results) -> bool {
     has_true_summary(results) && plan.seeds.count == 1 && problems(results).iter().all(has_column)
 }
 
-pub(crate) fn section(has_title_in_text: bool, blocks: impl Iterator<Item = Block>) -> Section {
-    Section::new("checks", "Checks", blocks).titled(has_title_in_text)
+/// The terminal shows a title only if `blocks` begin with a [`list`] that has entries.
+pub(crate) fn section(blocks: impl Iterator<Item = Block>) -> Section {
+    let blocks = blocks.collect_vec();
+    match blocks.first() {
+        Some(Block::Items(items)) if !items.is_empty() => {
+            Section::new("checks", "Failures and warnings", blocks)
+        }
+        _ => Section::new("checks", "Properties", blocks).titled(false),
+    }
 }
 
 pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quote) -> Block {
@@ -106,13 +107,8 @@ pub(crate) fn list(results: &Results, problems: &[Vec<&CheckTotal>], quote: Quot
     Block::Items(items)
 }
 
-/// Counts the checks that held, and names the untested ones. `advice` is shown if runs are missing.
-pub(crate) fn tally(
-    results: &Results,
-    is_example: bool,
-    advice: Option<&str>,
-    quote: Quote,
-) -> [Block; 2] {
+/// Counts the checks that held, and the untested guarantees. `advice` is shown if runs are missing.
+pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Vec<Block> {
     let problems = problems(results);
     let is_clean = |total: &CheckTotal| {
         problems
@@ -149,51 +145,60 @@ pub(crate) fn tally(
         .iter()
         .filter(|totals| !is_tested(results, totals[0]))
         .partition(|totals| totals.iter().any(|total| total.check.was_false));
-    let [excused, untested] = [excused, untested].map(|groups| {
-        let with_reasons = groups.into_iter().map(|totals| {
-            let reasons = totals.iter().map(|total| match &*total.check.evidence {
-                premise if premise.starts_with(ONLY_IF) => NO_PREMISE,
-                reason => reason,
-            });
-            (reasons.unique().join(", or "), &totals[0].check.name)
-        });
-        with_reasons.collect_vec()
-    });
-    let describe = |(reason, names): (String, Vec<&String>)| match reason.as_str() {
-        NOT_OBSERVED => format!("{} properties ({reason}; see checks.csv)", names.len()),
-        NO_PREMISE if names.len() > NAMED_MAX => format!("{} guarantees ({reason})", names.len()),
-        _ => format!("{} ({reason})", listed(names)),
+    let verb = if untested.len() == 1 { "was" } else { "were" };
+    let result = match results.outcome() {
+        Outcome::NotApplicable | Outcome::Passed => "Passed.",
+        Outcome::Tolerated | Outcome::Skipped => "Passed with a warning (!).",
+        Outcome::Incomplete | Outcome::NothingRan => "Incomplete.",
+        Outcome::Failed | Outcome::Bug => "Failed.",
     };
-    let excused = grouped(excused).into_iter().map(describe).join(", ");
-    // An introductory example has room for a hint, but not for the names.
-    let untested = if is_example && !untested.is_empty() {
-        counted(untested.len(), "guarantee")
-    } else {
-        grouped(untested).into_iter().map(describe).join(", ")
-    };
-    let latest = Profile::latest(None, None);
-    let profiles = &results.plan.profiles;
-    let compares_old_profiles = profiles.len() > 1 && !profiles.contains(&latest);
     let sentences = [
+        Some(result.to_owned()),
         (!counts.is_empty()).then(|| format!("{counts} held.")),
-        (!excused.is_empty()).then(|| format!("Known exception: {excused}.")),
-        (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
+        (!untested.is_empty()).then(|| {
+            format!(
+                "{} {verb} not tested.",
+                counted(untested.len(), "guarantee")
+            )
+        }),
         (!untested_by_rules.is_empty()).then(|| untested_by_rules.join(" ")),
-        (is_example && compares_old_profiles)
-            .then(|| format!("Also try --profile {}.", latest.name())),
         results.model_violation().map(|(profile, violation)| {
             format!("Under {profile}, the run repeats the model's, in which {violation}.")
         }),
         advice.filter(|_| !results.is_complete()).map(str::to_owned),
     ];
     let own = held.iter().filter(|totals| totals[0].check.kind.is_users());
-    [
+    let by_reason = grouped(untested.iter().map(|totals| {
+        let reasons = totals.iter().map(|total| &total.check.evidence);
+        (reasons.unique().join(", or "), &totals[0].check.name)
+    }));
+    let untested = by_reason.into_iter().map(|(reason, names)| {
+        Item::new(
+            document::Mark::Unmarked,
+            format!("Not tested: {} ({reason})", listed(names)),
+            Vec::new(),
+        )
+    });
+    vec![
         Block::Note(sentences.into_iter().flatten().join(" ")),
+        Block::verbose([Block::items(untested)]),
+        Block::Note(excused.iter().map(|totals| exception(totals)).join("\n")),
         Block::collapsed(
             "Expectations and invariants that held",
             [Block::items(own.map(|totals| item(results, totals, quote)))],
         ),
     ]
+}
+
+/// Explains a guarantee that was false in a situation to which it does not apply.
+fn exception(totals: &[&CheckTotal]) -> String {
+    let false_ones = totals.iter().filter(|total| total.check.was_false);
+    let reasons = false_ones.map(|total| &total.check.evidence);
+    format!(
+        "The guarantee {} did not hold. This is no failure: it is {}.",
+        stated(&totals[0].check),
+        listed(reasons.unique())
+    )
 }
 
 /// Whether some cell has tested the same property. A cell to which it does not apply has no such check.
@@ -253,13 +258,13 @@ fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
     } = totals[0];
     let mut text = capitalized(&clause(check));
     if !plan.axes.is_empty() && totals[0].cell.is_some() {
-        text += &format!(" in {}", counted(totals.len(), "cell"));
+        text += &format!(" in {}", counted(totals.len(), "combination"));
     }
     if !check.place.is_empty() {
         text += &format!(" ({})", check.place);
     }
     if check.violation.is_some() {
-        text += &format!(": {}", check.sentence());
+        text += &format!(". It says: {}", check.sentence());
     }
     // The grid shows the other cells of a sweep.
     let quoted = totals

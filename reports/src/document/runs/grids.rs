@@ -3,15 +3,18 @@
 //! The last key runs across, and the others down.
 
 use isrlab_runner::stats::wilson_interval;
-use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic};
+use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic, Status};
+use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use crate::document::{Block, Section, TableBuilder};
 use crate::grid::{Estimate, Grid, Quantity};
 use crate::human::{count, counted, listed, share};
 use crate::wording;
 
+/// With fewer seeds, Wilson's upper limit is below the exact one.
+const RATE_SEEDS_MIN: u64 = 5;
 const ROWS_MAX: usize = 40;
 const COLUMNS_MAX: usize = 12;
 /// A grid with more columns has no room for intervals.
@@ -20,65 +23,159 @@ const INTERVAL_COLUMNS_MAX: usize = 5;
 const NAMED_MAX: usize = 4;
 
 pub(crate) fn section(grid: &Grid<'_>) -> Section {
-    let (across, down) = grid.keys.split_last().expect("a key is varied");
-    let seeds = grid.results.plan.seeds.count;
-    let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
-    let mut blocks = outcomes(grid);
-    for metric in grid.metrics() {
-        let intervals = grid
-            .results
-            .cells
-            .iter()
-            .filter_map(|cell| Estimate::of(cell, metric).interval);
-        let widest = intervals.max_by(|a, b| (a.high - a.low).total_cmp(&(b.high - b.low)));
-        let interval = if widest.is_some() && !is_wide {
-            " with its 95 % interval"
-        } else {
-            ""
-        };
-        let estimate = |cell: &CellResult| {
-            let mut estimate = Estimate::of(cell, metric);
-            estimate.interval.take_if(|_| is_wide);
-            estimate.text(metric)
-        };
-        let name = if wording::label(metric) == metric.name() {
-            String::new()
-        } else {
-            format!(" ({})", metric.name())
-        };
-        blocks.push(Block::Rendered("\n".into(), maud::Markup::default()));
-        blocks.extend(tables(
-            grid,
-            &format!("{}{interval}{name}", grid.title(metric)),
-            |cell| match (estimate(cell), cell.metric(metric).count()) {
-                (text, runs) if runs == 0 || runs == seeds => text,
-                (text, runs) => format!("{text} in {runs} of {seeds} runs"),
-            },
-        ));
-        blocks.extend(widest.filter(|it| is_wide && it.low < it.high).map(|it| {
-            let [low, high] = [it.low, it.high].map(|end| wording::value(metric, end));
-            Block::Note(format!(
-                "The widest 95 % interval is {low} to {high}. cells.csv has all of them."
-            ))
-        }));
-        if (grid.results.cells.iter()).any(|cell| cell.metric(metric).count() < cell.runs) {
-            blocks.push(Block::Note(format!(
-                "Some runs have no value (–). {}",
-                wording::doc(metric)
-            )));
+    let metrics = grid.metrics();
+    let all = metrics
+        .iter()
+        .map(|&it| values(grid, it, |_| String::new()));
+    let all = Block::verbose(spaced(chain!([outcomes(grid)], all)));
+    let main = spaced(main_grids(grid, &metrics))
+        .into_iter()
+        .map(Block::brief);
+    Section::new("grids", "Combinations", main.chain([all]))
+}
+
+/// Joins groups of blocks, with an empty line between them in the terminal.
+fn spaced(groups: impl IntoIterator<Item = Vec<Block>>) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    for group in groups {
+        if !blocks.is_empty() {
+            blocks.push(Block::Rendered("\n".into(), maud::Markup::default()));
         }
+        blocks.extend(group);
     }
-    let down = (!down.is_empty())
-        .then(|| format!(" Down: {}.", down.iter().map(|key| &key.title).join(", ")));
-    blocks.insert(
-        0,
+    blocks
+}
+
+/// Shows the metrics of `--plot`, or else one that varies and explains a violation. Their cells also say whether they passed.
+fn main_grids(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Vec<Block>> {
+    let Results { plan, cells, .. } = grid.results;
+    let varies = |metric: &&Statistic| {
+        !cells
+            .iter()
+            .map(|it| Estimate::of(it, **metric).value)
+            .all_equal()
+    };
+    let violated = violated_metrics(grid.results);
+    let metrics = if violated.is_empty() {
+        metrics
+    } else {
+        &violated
+    };
+    let Some(first) = metrics.iter().find(varies).or(metrics.first()) else {
+        return vec![outcomes(grid)];
+    };
+    let shown = match &plan.plots[..] {
+        [] => std::slice::from_ref(first),
+        plots => plots,
+    };
+    let has_problem = cells
+        .iter()
+        .any(|it| it.outcome > Outcome::Skipped || has_loss(it));
+    let needs_results = has_problem || !cells.iter().map(result).all_equal();
+    let suffix = |cell: &CellResult| {
+        if needs_results {
+            format!(", {}", result(cell))
+        } else {
+            String::new()
+        }
+    };
+    let mut grids = shown
+        .iter()
+        .map(|&it| values(grid, it, suffix))
+        .collect_vec();
+    if let Some(cell) = cells.iter().find(|it| it.runs_failed > 0 && it.runs > 1) {
+        let CellResult {
+            runs_failed, runs, ..
+        } = cell;
+        grids[0].push(Block::Note(format!(
+            "{} means that {runs_failed} of {runs} seeds failed.",
+            result(cell)
+        )));
+    }
+    grids
+}
+
+/// Returns the metrics of the failed expectations, and the removals if followers that kept up left the ISR.
+fn violated_metrics(results: &Results) -> Vec<Statistic> {
+    let is_violated = |name: &str| {
+        let mut checks = results.checks.iter().map(|it| &it.check);
+        checks.any(|it| it.name == name && it.status > Status::Held)
+    };
+    let expectations = results.plan.scenario.expectations().iter();
+    let failed = expectations
+        .filter(|it| is_violated(it.sentence()))
+        .flat_map(|it| it.metrics());
+    let removals = is_violated(Property::StaysInIsr.name()).then_some(MetricId::IsrShrinks);
+    failed
+        .map(|it| it.id)
+        .chain(removals)
+        .map(Statistic::from)
+        .collect()
+}
+
+/// Returns the outcome of a cell, such as `pass` or `✗ 4/10`.
+fn result(cell: &CellResult) -> String {
+    let loss = if has_loss(cell) { " with loss" } else { "" };
+    match cell.outcome {
+        Outcome::Failed | Outcome::Bug if cell.runs > 1 => {
+            format!("✗ {}/{}", cell.runs_failed, cell.runs)
+        }
+        Outcome::Failed | Outcome::Bug => "✗".to_owned(),
+        Outcome::Incomplete | Outcome::NothingRan => "?".to_owned(),
+        Outcome::Skipped => format!("untested{loss}"),
+        Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated => format!("pass{loss}"),
+    }
+}
+
+fn has_loss(cell: &CellResult) -> bool {
+    cell.metric(MetricId::RecordsLost).max() > Some(0.0)
+}
+
+/// Shows one metric in each cell, followed by `suffix`.
+fn values(
+    grid: &Grid<'_>,
+    metric: Statistic,
+    suffix: impl Fn(&CellResult) -> String,
+) -> Vec<Block> {
+    let across = grid.keys.last().expect("a key is varied");
+    let (cells, seeds) = (&grid.results.cells, grid.results.plan.seeds.count);
+    let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
+    let intervals = cells
+        .iter()
+        .filter_map(|cell| Estimate::of(cell, metric).interval);
+    let widest = intervals.max_by(|a, b| (a.high - a.low).total_cmp(&(b.high - b.low)));
+    let mut title = grid.title(metric);
+    if widest.is_some() && !is_wide {
+        title += " with its 95 % interval";
+    }
+    if wording::label(metric) != metric.name() {
+        title += &format!(" ({})", metric.name());
+    }
+    let mut blocks = tables(grid, &title, |cell| {
+        let mut estimate = Estimate::of(cell, metric);
+        estimate.interval.take_if(|_| is_wide);
+        let runs = match cell.metric(metric).count() {
+            runs if runs == 0 || runs == seeds => String::new(),
+            runs => format!(" in {runs} of {seeds} runs"),
+        };
+        estimate.text(metric) + &runs + &suffix(cell)
+    });
+    blocks.extend(widest.filter(|it| is_wide && it.low < it.high).map(|it| {
+        let [low, high] = [it.low, it.high].map(|end| wording::value(metric, end));
         Block::Note(format!(
-            "Across: {}.{}",
-            across.title,
-            down.unwrap_or_default()
-        )),
-    );
-    Section::new("grids", "Cells", blocks).titled(false)
+            "The widest 95 % interval is {low} to {high}. cells.csv has all of them."
+        ))
+    }));
+    if cells
+        .iter()
+        .any(|cell| cell.metric(metric).count() < cell.runs)
+    {
+        blocks.push(Block::Note(format!(
+            "Some runs have no value (–). {}",
+            wording::doc(metric)
+        )));
+    }
+    blocks
 }
 
 /// Shows which cells pass, and how close they came to a limit. A large grid names only its closest cell.
@@ -89,7 +186,6 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
         checks,
         ..
     } = grid.results;
-    let has_loss = |cell: &CellResult| cell.metric(MetricId::RecordsLost).max() > Some(0.0);
     // The list of checks says why no cell was tested.
     if cells.iter().all(|it| it.outcome == Outcome::Skipped) && !cells.iter().any(has_loss) {
         return Vec::new();
@@ -109,17 +205,9 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
     let shows_seed = |cell: &CellResult| cell.outcome >= Outcome::Failed && plan.seeds.count > 1;
     let outcome = |cell: &CellResult| {
         if shows_seed(cell) {
-            return format!("✗ {}/{} #{}", cell.runs_failed, cell.runs, cell.worst_seed);
+            return format!("{} #{}", result(cell), cell.worst_seed);
         }
-        let word = match cell.outcome {
-            Outcome::Failed | Outcome::Bug => return "✗".to_owned(),
-            Outcome::Incomplete | Outcome::NothingRan => return "?".to_owned(),
-            Outcome::Skipped => "untested",
-            Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated => "pass",
-        };
-        let loss = if has_loss(cell) { " with loss" } else { "" };
-        let value = value(cell).map_or(String::new(), |it| format!(": {it}"));
-        format!("{word}{loss}{value}")
+        result(cell) + &value(cell).map_or(String::new(), |it| format!(": {it}"))
     };
     let legend = [
         cells
@@ -129,7 +217,7 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
         cells
             .iter()
             .any(shows_seed)
-            .then_some("✗ failed runs, # worst seed"),
+            .then_some("✗ failed runs, # a seed that failed"),
     ];
     let legend = legend.into_iter().flatten().join("; ");
     let mut title = format!(
@@ -147,7 +235,7 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
             .min_by_key(|(margin, _)| *margin)
     {
         blocks.push(Block::Note(format!(
-            "Closest to a limit: {} under {} with {}. checks.csv has the other cells.",
+            "Closest to a limit: {} under {} with {}. checks.csv has the other combinations.",
             total.check.evidence, total.profile, total.settings
         )));
     }
@@ -166,7 +254,9 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
         if let Ok(text) = texts.all_equal_value()
             && grid.results.is_complete()
         {
-            blocks.push(Block::Text(format!("{profiles}: {text} in every cell")));
+            blocks.push(Block::Text(format!(
+                "{profiles}: {text} in every combination"
+            )));
             continue;
         }
         let rows = down
@@ -199,9 +289,16 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
         if more > 0 {
             blocks.push(Block::Note(format!(
                 "The CSV files have {}.",
-                counted(more, "more cell")
+                counted(more, "more combination")
             )));
         }
+    }
+    if blocks.iter().any(|it| matches!(it, Block::Table(_))) {
+        let mut axes = format!("Columns: {}.", across.title);
+        if !down.is_empty() {
+            axes += &format!(" Rows: {}.", down.iter().map(|key| &key.title).join(", "));
+        }
+        blocks.push(Block::Note(axes));
     }
     blocks
 }
@@ -222,8 +319,13 @@ fn passes(cell: &CellResult) -> bool {
 /// Counts the cells that pass, for the headline. If none could pass, it counts those that fail.
 pub(crate) fn tally(results: &Results) -> Option<String> {
     let (all, checked) = (results.plan.cells(), checked_cells(results));
-    let clause =
-        |number: usize, verb| format!("{} of {} {verb}", count(number), counted(all, "cell"));
+    let clause = |number: usize, verb| {
+        format!(
+            "{} of {} {verb}",
+            count(number),
+            counted(all, "combination")
+        )
+    };
     let cells = || results.cells.iter();
     let passing = cells().filter(|it| passes(it)).count();
     if passing == 0 && cells().any(|it| it.outcome == Outcome::Skipped) {
@@ -236,10 +338,15 @@ pub(crate) fn tally(results: &Results) -> Option<String> {
 /// Says how often the runs of a passing cell can still fail; `None` unless a cell passes.
 pub(crate) fn failure_rate(results: &Results) -> Option<String> {
     let seeds = results.plan.seeds.count;
-    let rate = share(wilson_interval(0, seeds)?.high);
+    let rate = match share(wilson_interval(0, seeds)?.high) {
+        _ if seeds < RATE_SEEDS_MIN => {
+            "That is too few to estimate the failure rate; raise --seeds.".to_owned()
+        }
+        rate => format!("The true failure rate may be up to {rate} (95 % confidence)."),
+    };
     results.cells.iter().any(passes).then(|| {
         format!(
-            "A pass means that 0 of {} failed. The failure rate can be up to {rate} (95 % confidence).",
+            "A pass means that 0 of {} failed. {rate}",
             counted(seeds, "seed")
         )
     })
@@ -270,12 +377,12 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
         _ => remarks.extend(
             only_with(grid, &passing)
                 .strip_prefix(", ")
-                .map(|condition| format!("Cells pass {condition}.")),
+                .map(|condition| format!("Combinations pass {condition}.")),
         ),
     }
     let checked = checked_cells(results);
     if (1..results.cells.len()).contains(&checked) {
-        let others = counted(results.cells.len() - checked, "cell");
+        let others = counted(results.cells.len() - checked, "combination");
         remarks.push(format!(
             "No expectation applies to {others}. Only Kafka's guarantees were checked there."
         ));
@@ -315,7 +422,7 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
             } else {
                 " to the results below"
             };
-            remarks.push(format!("{} made no difference{scope}.", key.title));
+            remarks.push(format!("Changing {} made no difference{scope}.", key.title));
         }
     }
     remarks

@@ -23,8 +23,8 @@ const CLAUSES_MAX: usize = 2;
 const FACTS: [(MetricId, MetricId, &str); 6] = [
     (RecoveryMs, UtilisationPercentMax, "all replicas were in sync after {}"),
     (RecoveryMs, ThrottledMaxMs, "all replicas were in sync after {}"),
-    (MirrorBacklogMax, MirrorBacklogMax, "the mirror backlog peaked at {}"),
-    (ShareBacklogMax, ShareBacklogMax, "the share backlog peaked at {}"),
+    (MirrorBacklogMax, MirrorBacklogMax, "the mirror's backlog peaked at {}"),
+    (ShareBacklogMax, ShareBacklogMax, "the share group's backlog peaked at {}"),
     (TimestampRecordsOverwritten, TimestampRecordsAccepted, "the leader overwrote timestamps: {}"),
     (ConsumerCaughtUpMs, RecordsStored, "consumers caught up after {}"),
 ];
@@ -62,15 +62,17 @@ struct Harm<'a> {
 
 /// Returns the verdict of a replay or a sweep.
 ///
-/// `answers` are clauses that compare lag formulas or timestamp policies in one seed.
+/// `answers` are clauses about one seed.
 pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
     let results = grid.results;
     let mut clauses = clauses(grid, worst_check(results));
     if !has_harm(results)
         && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
     {
-        clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
+        clauses
+            .push("there was no loss and no outage, and no replica fell out of an ISR".to_owned());
     }
+    let others = other_harms(grid, &clauses);
     let mut remarks = Vec::new();
     if results.plan.seeds.count == 1 {
         remarks.extend(answers.iter().map(|it| human::capitalized(it) + "."));
@@ -78,11 +80,42 @@ pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
     if !grid.keys.is_empty() {
         clauses.splice(..0, grids::tally(results));
         remarks = grids::remarks(grid);
-    } else if checks::has_true_summary(results) {
-        let summary = results.plan.scenario.file().summary();
-        remarks.extend(summary.lines().map(String::from));
+    } else if checks::is_brief(results) {
+        // The expectations held, and state the result in the terms of the summary.
+        let expectations = results.of_kind(CheckKind::Expectation);
+        let held = expectations
+            .map(|it| it.check.name.clone())
+            .unique()
+            .collect();
+        let worst = std::mem::replace(&mut clauses, held).into_iter().next();
+        remarks.extend(worst.map(|it| human::capitalized(&it) + "."));
+        let problems = checks::problems(results);
+        let causes = problems.iter().map(|totals| totals[0].check.explanation());
+        remarks.extend(
+            causes
+                .filter(|it| !it.is_empty())
+                .unique()
+                .map(|it| format!("Why: {it}")),
+        );
+    } else if has_harm(results)
+        && checks::problems(results).is_empty()
+        && results.of_kind(CheckKind::Expectation).count() > 0
+    {
+        clauses.push("every expectation held".to_owned());
     }
+    remarks.splice(..0, others);
     from_clauses(results.outcome(), &clauses, remarks)
+}
+
+/// Names the harms that are missing from `clauses`, because no table may show them.
+fn other_harms(grid: &Grid<'_>, clauses: &[String]) -> Option<String> {
+    let all = harms(grid.results)
+        .into_iter()
+        .map(|it| harm_clause(grid, &it));
+    let others = all
+        .filter(|harm| !clauses.iter().any(|it| it.starts_with(harm)))
+        .join("; ");
+    (!others.is_empty()).then(|| format!("Also, {others}."))
 }
 
 /// Returns the verdict of a brief report: a sentence for each of the `answers`, and one that explains a warning.
@@ -94,7 +127,7 @@ pub(crate) fn from_answers(grid: &Grid<'_>, mut answers: Vec<String>) -> Verdict
     let worst = worst_check(results);
     if outcome > Outcome::Passed && (worst.is_some() || !is_explained) {
         let reason = clauses(grid, worst).into_iter().next();
-        answers.extend(reason.map(|it| format!("the run has a warning (!) because {it}")));
+        answers.extend(reason.map(|it| format!("the mark ! is a warning that {it}")));
     }
     let mut sentences = answers.iter().map(|it| human::capitalized(it) + ".");
     Verdict {
@@ -151,9 +184,12 @@ pub(crate) fn clauses(grid: &Grid<'_>, worst: Option<String>) -> Vec<String> {
 pub(crate) fn from_clauses(outcome: Outcome, clauses: &[String], remarks: Vec<String>) -> Verdict {
     let headline = match outcome {
         Outcome::Bug => {
-            "This is a bug in isrlab: a self-check failed. Do not trust these results".to_owned()
+            "This is a bug in isrlab: a self-check failed. Do not trust these results.".to_owned()
         }
-        _ => human::capitalized(&clauses.join("; ")),
+        _ => clauses
+            .iter()
+            .map(|it| human::capitalized(it) + ".")
+            .join(" "),
     };
     Verdict {
         mark: outcome.into(),
@@ -187,13 +223,13 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
     let remarks = [
         // The clause about a loss has its own causes.
         (!check.cause.is_empty() && !has_loss(&harms)).then(|| format!("cause: {}", check.cause)),
-        (others > 0).then(|| format!("and {}", counted(others, "more check"))),
+        (others > 0).then(|| format!("and {}", counted(others, "more problem"))),
     ];
     let others = in_brackets("", remarks.into_iter().flatten());
     let cells = cells_of(results, first);
     Some(format!(
         "{}{}{others}",
-        wording::clause(check),
+        wording::explained_clause(check),
         under(results, &cells)
     ))
 }
@@ -238,7 +274,7 @@ fn harms(results: &Results) -> Vec<Harm<'_>> {
     harms.sort_by_key(|it| rank(it.metric.unwrap_or(CatchUpBytesLast)));
     let metrics = harms.iter().filter_map(|it| it.metric).collect_vec();
     let is_shown = |id| {
-        // The ISR of an offline partition can be too small as well. "Not writable" is true in both cases.
+        // The ISR of an offline partition can be too small as well. It has an outage in both cases.
         (id == UnavailableMsMax && metrics.contains(&UnderMinIsrClockMs))
             || !is_implied(id, &metrics)
     };
@@ -265,21 +301,9 @@ fn harm_clause(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
         if cells.len() == grid.results.plan.cells() {
             return clause;
         }
-        let worst = if shown.is_some() && cells.len() > 1 {
-            "the worst of "
-        } else {
-            ""
-        };
         format!(
-            "{clause} in {worst}{}{}{}",
-            counted(
-                cells.len(),
-                if worst.is_empty() {
-                    "cell"
-                } else {
-                    "such cell"
-                }
-            ),
+            "in {}{}, {clause}{}",
+            counted(cells.len(), "combination"),
             under(grid.results, cells),
             grids::only_with(grid, cells)
         )

@@ -2,7 +2,9 @@
 //!
 //! An incident consists of *episodes*: uninterrupted periods of trouble in one partition.
 
-use isrlab_sim::event::BrokerChangeKind;
+use std::cmp::Reverse;
+
+use isrlab_sim::event::{BrokerChangeKind, Unavailability};
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -12,10 +14,74 @@ use crate::run_log::{Details, Episode, Impact, Incident, Reason};
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
-/// Episodes are grouped until the table has at most this many rows.
+/// A table with more rows merges those of one incident.
 const ROWS_MAX: usize = 8;
 /// The maximum number of brokers whose events the terminal lists, over all incidents.
 const BROKERS_MAX: usize = 4;
+
+/// Says where and why the longest outage of all runs happened, without the final full stop.
+pub(crate) fn answer(details: &Details) -> Option<String> {
+    let incidents = details
+        .runs
+        .iter()
+        .flat_map(|run| run.incidents.iter().map(move |it| (run, it)));
+    let (run, incident, episode) = incidents
+        .flat_map(|(run, incident)| incident.episodes.iter().map(move |it| (run, incident, it)))
+        .filter(|(.., it)| it.impact.unavailable_ns > 0)
+        .max_by_key(|(.., it)| it.impact.unavailable_ns)?;
+    let mut text = format!(
+        "a partition has an outage while its writes wait for more than {}. The longest was in {}",
+        human::length(run.spec.outage_threshold),
+        episode.partition
+    );
+    if details.runs.len() > 1 {
+        text += &format!(" under {}", run.spec.profile.name());
+    }
+    let (faults, others): (Vec<_>, Vec<_>) = (episode.impact.reasons.iter().cloned())
+        .partition(|it| matches!(it, Reason::DuringFault(_) | Reason::AfterFault(_)));
+    match &faults[..] {
+        [] => {}
+        [only] => text += &format!(", {only}"),
+        all => text += &format!(", during {} faults", all.len()),
+    }
+    let sentences = others
+        .iter()
+        .map(|it| human::capitalized(&clause(it, incident)));
+    Some([text].into_iter().chain(sentences).join(". "))
+}
+
+/// Expands the short form that tables show.
+fn clause(reason: &Reason, incident: &Incident) -> String {
+    use Unavailability::*;
+    match reason {
+        Reason::Obstacle(NoLeader) => "no replica could become the leader".into(),
+        Reason::Obstacle(LeaderStopped) => "the leader had stopped".into(),
+        Reason::Obstacle(LeaderPaused) => "the leader was paused".into(),
+        Reason::Obstacle(LeaderCutOff) => "no producer could reach the leader".into(),
+        Reason::Obstacle(LeaderNotReady) => {
+            "the new leader did not know of its election yet".into()
+        }
+        Reason::Obstacle(LeaderSlow) => "the leader was slow".into(),
+        Reason::Obstacle(UnderMinIsr) => "the ISR was smaller than min.insync.replicas".into(),
+        Reason::Obstacle(WaitsForFollower(id)) => {
+            let first = incident.events.iter().find(|it| it.broker == *id);
+            let state = match first.map(|it| it.kind) {
+                Some(BrokerChangeKind::Stopped) => ", which had stopped",
+                Some(BrokerChangeKind::Paused) => ", which was paused",
+                _ => "",
+            };
+            format!("the leader waited for its follower on broker {id}{state}")
+        }
+        Reason::Timeout(setting) => format!("the wait ended when {setting} expired"),
+        Reason::BufferFull => "the producer's buffer.memory was full".into(),
+        Reason::UncleanElection => "a replica from outside the ISR was elected".into(),
+        Reason::Unknown | Reason::EventLimit => "not all reasons are known".into(),
+        Reason::Full(_) | Reason::BrieflyFull(_) => format!("it happened {reason}"),
+        Reason::Throttle(_) => format!("the reason was {reason}"),
+        Reason::OldLeader | Reason::SlowConnect => format!("the {reason}"),
+        _ => reason.to_string(),
+    }
+}
 
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let titles = [
@@ -65,6 +131,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
         }
         Vec::from_iter((!clauses.is_empty()).then(|| clauses.join("; ")))
     }));
+    let mut blocks = vec![Block::verbose(blocks)];
     blocks.extend(details.cut_at().map(|at| {
         Block::Note(format!(
             "The limit of events in memory was reached at {}. Later changes are missing from incidents and \
@@ -89,16 +156,16 @@ fn broker_events(incidents: &[Incident]) -> Vec<String> {
         .collect()
 }
 
-/// Groups episodes into at most [`ROWS_MAX`] rows. It first groups by leaders, incident and
-/// reasons. While there are too many rows, it drops these keys in that order. `is_brief` drops the first.
+/// Groups the episodes of each incident by their leaders and reasons. While there are more than [`ROWS_MAX`]
+/// rows, it drops these keys in that order. `is_brief` drops the first. If not all rows fit, the worst come first.
 fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
-    let mut groupings = (usize::from(is_brief)..4).map(|level| {
+    let groupings = (usize::from(is_brief)..3).map(|level| {
         let keyed = incidents.iter().enumerate().flat_map(|(index, incident)| {
             incident.episodes.iter().map(move |episode| {
                 let key = (
                     (level < 1).then_some(&episode.leaders),
-                    (level < 2).then_some(index),
-                    (level < 3).then_some(&episode.impact.reasons),
+                    index,
+                    (level < 2).then_some(&episode.impact.reasons),
                     episode.impact.wait_ns > 0,
                     episode.impact.is_open,
                     // A row with a loss must not name partitions that lost nothing.
@@ -112,9 +179,16 @@ fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
             .map(|(_, episodes)| episodes)
             .collect_vec()
     });
-    groupings
-        .find(|groups| groups.len() <= ROWS_MAX)
-        .expect("the last level has eight groups")
+    let mut rows = groupings
+        .find_or_last(|groups| groups.len() <= ROWS_MAX)
+        .unwrap_or_default();
+    if rows.len() > super::ROWS_MAX {
+        rows.sort_by_cached_key(|episodes| {
+            let impact = Impact::of(episodes.iter().copied());
+            Reverse((impact.lost.values().sum::<u64>(), impact.unavailable_ns))
+        });
+    }
+    rows
 }
 
 fn row(episodes: &[&Episode]) -> [Cell; 8] {

@@ -6,6 +6,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, QuietRises, TaskState};
 use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_sim::protocol::formula::{Formula, MirrorFormula, ReaderKind};
+use isrlab_sim::spec::{Effect, PartitionAction};
 use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, Outlook, PartitionLag, ReaderSummary};
 use itertools::{Itertools, chain};
 
@@ -34,11 +35,11 @@ fn rate(per_s: f64) -> Cell {
 fn describe(outlook: Outlook, backlog: &Backlog) -> String {
     match outlook {
         Outlook::Gone(_) if backlog.records_max == 0 => "no backlog".into(),
-        Outlook::Gone(at) | Outlook::KeepsUp(Some(at)) => format!("gone at {}", time(at)),
+        Outlook::Gone(at) | Outlook::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
         Outlook::KeepsUp(None) => "keeps up".into(),
-        Outlook::Shrinks(at) => format!("gone at about {}", time(at)),
-        Outlook::Steady => "has not caught up".into(),
-        Outlook::Grows => "never catches up".into(),
+        Outlook::Shrinks(at) => format!("catches up at ~{}", time(at)),
+        Outlook::Steady => "stays behind".into(),
+        Outlook::Grows => "falls further behind".into(),
         Outlook::Stuck(since) => format!("no progress since {}", time(since)),
         Outlook::Down(TaskState::Failed(error)) => format!("failed with {}", error.name()),
         Outlook::Down(_) => "stopped".into(),
@@ -66,6 +67,7 @@ fn row(
     };
     let only = partition.or(reader.partitions.iter().exactly_one().ok());
     let kind = reader.kind.name();
+    let unprocessed = partition.map_or_else(|| reader.unprocessed(), |it| it.unprocessed);
     // Like Kafka's admin client, this treats a negative number as unknown.
     let known = |value: i64| match value {
         0.. => Cell::count(value),
@@ -85,6 +87,9 @@ fn row(
             (Some(it), Outlook::Down(_)) => {
                 format!("task {} {}", it.task, describe(outlook, backlog)).into()
             }
+            (_, Outlook::Gone(_) | Outlook::KeepsUp(_)) if unprocessed > 0 => {
+                format!("{} never processed", count(unprocessed)).into()
+            }
             _ => describe(outlook, backlog).into(),
         },
         (only.and_then(|it| it.described)).map_or("".into(), |it| known(it.start_offset)),
@@ -102,13 +107,13 @@ fn row(
 
 pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     let titles = [
-        "reader and partition",
+        "who reads what",
         "backlog",
         "peak",
         "growth per s",
         "done per s",
-        "outlook",
-        "stored start offset",
+        "progress",
+        "saved start",
         "reported lag",
     ];
     let mut blocks = details.table(titles, |run| {
@@ -121,16 +126,29 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
         });
         rows.sorted_by_key(|it| it.0).map(|it| it.1).collect()
     });
-    blocks.extend(details.notes(|run| {
+    if !blocks[0].is_empty() {
+        blocks.push(Block::Note(format!(
+            "{BACKLOG} The table shows it when the load ends."
+        )));
+    }
+    let mut remarks = details.notes(|run| {
         let mut readers = run.end_of_load().lag.readers.values();
-        let formulas = readers.clone().map(|it| Formula::recommended(it.kind).name().to_owned());
+        let formulas = readers
+            .clone()
+            .map(|it| Formula::recommended(it.kind).name().to_owned());
         let formulas = formulas.unique().join(" or ");
-        let mut notes = Vec::from_iter((!formulas.is_empty()).then(|| format!("the reported lag follows the formula {formulas}")));
+        let mut notes = Vec::from_iter(
+            (!formulas.is_empty())
+                .then(|| format!("the reported lag follows the formula {formulas}")),
+        );
         if readers.any(|it| it.partitions.len() > 1) {
-            notes.push("each row has its own trend. Its outlook depends on how long records wait, not on its peak".into());
+            notes.push(
+                "the progress of a row is judged by how long its records wait, not by its peak"
+                    .into(),
+            );
         }
         notes
-    }));
+    });
     blocks.extend(details.notes(|run| {
         let unread = &run.end_of_load().lag.unread;
         let names = &run.log.layout.partitions;
@@ -143,24 +161,61 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
             )
         }))
     }));
-    blocks.extend(details.notes(|run| {
+    remarks.extend(details.notes(|run| {
         let unprocessed = |lag: &LagSummary| lag.readers.values().map(|it| it.unprocessed()).sum::<i64>();
         let later = unprocessed(&run.summary.lag) - unprocessed(&run.end_of_load().lag);
         Vec::from_iter((later > 0).then(|| {
             format!(
-                "the backlog is that at the end of the load. It includes {} that retention or the delivery limit removed afterwards",
+                "the backlog includes {} that retention or the delivery limit removed after the load ended",
                 human::counted(later, "record")
             )
         }))
     }));
-    blocks.extend(details.notes(|run| match run.end_of_load().lag.groups.refused {
+    remarks.extend(details.notes(|run| match run.end_of_load().lag.groups.refused {
         0 => vec![],
         records => vec![format!(
             "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), or retention, a failover or an offset reset had dropped them",
             human::counted(records, "record")
         )],
     }));
+    blocks.push(Block::verbose(remarks));
     blocks
+}
+
+/// Returns a clause for each reason why share groups never processed some records.
+pub(crate) fn unprocessed(details: &Details) -> Vec<String> {
+    details.clauses(|run| {
+        let partitions = run
+            .summary
+            .lag
+            .readers
+            .values()
+            .flat_map(|it| &it.partitions);
+        let affected = partitions.filter(|it| it.unprocessed > 0);
+        affected
+            .map(|it| why_unprocessed(run, it))
+            .unique()
+            .map(String::from)
+            .collect()
+    })
+}
+
+fn why_unprocessed(run: &RunDetails, partition: &PartitionLag) -> &'static str {
+    let (spec, topic) = (&run.spec, &run.log.layout.partitions[partition.index].topic);
+    let has_retention = spec
+        .topics
+        .iter()
+        .any(|it| it.name == *topic && it.storage.retention.is_some());
+    let mut effects = spec.faults.iter().map(|it| &it.effect);
+    let deletes_by_hand =
+        effects.any(|it| matches!(it, Effect::Partition(_, PartitionAction::DeleteRecords)));
+    if !partition.has_deleted {
+        "the unprocessed records had too many deliveries, unless an offset reset or a truncated log skipped them"
+    } else if has_retention && !deletes_by_hand {
+        "the topic's retention deleted some records before the share group had processed them"
+    } else {
+        "records were deleted before the share group had processed them"
+    }
 }
 
 /// Returns the formulas of one kind of reader, each with its counts over all those readers.
@@ -244,9 +299,9 @@ fn errors(counts: &LagCounts) -> String {
 fn monotone(rises: QuietRises) -> &'static str {
     match rises {
         QuietRises { compared: 0, .. } => "not tested",
-        QuietRises { count: 0, .. } => "never rose",
+        QuietRises { count: 0, .. } => "never rose (monotone)",
         QuietRises { alone: 0, .. } => "rose, as did the backlog",
-        _ => "rose alone",
+        _ => "rose, unlike the backlog",
     }
 }
 
@@ -277,8 +332,19 @@ fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
 }
 
 /// Tabulates the formulas of each kind of reader, and defines the terms.
-pub(crate) fn comparison(details: &Details) -> Vec<Block> {
-    let titles = ["formula", "lag", "error", "monotone", "reaches 0"];
+/// If the report `is_introduced` by a summary, that defines the backlog and the inputs.
+pub(crate) fn comparison(details: &Details, is_introduced: bool) -> Vec<Block> {
+    let definition = |text| match is_introduced {
+        true => Block::verbose([Block::note(text)]),
+        false => Block::note(text),
+    };
+    let titles = [
+        "formula",
+        "reported lag",
+        "error",
+        "without new records",
+        "reaches 0",
+    ];
     let mut blocks = Vec::new();
     for kind in ReaderKind::ALL {
         let table = |wants_main| {
@@ -294,12 +360,15 @@ pub(crate) fn comparison(details: &Details) -> Vec<Block> {
         if !main[0].is_empty() {
             blocks.extend(main);
             blocks.push(Block::collapsed("Other proposals", table(false)));
-            blocks.push(Block::note(kind.about_inputs()));
+            blocks.push(definition(kind.about_inputs()));
         }
     }
     if !blocks.is_empty() {
-        blocks.push(Block::Note([BACKLOG, ERROR, MONOTONE].join(" ")));
-        blocks.push(Block::note("A lag that is exact when it is computed still has errors: the backlog moves until the next report."));
+        blocks.extend([
+            definition(BACKLOG),
+            Block::Note(format!("{ERROR} Even a correct formula has some error, because the backlog changes between two reports.")),
+            Block::verbose([Block::note(MONOTONE)]),
+        ]);
     }
     blocks
 }

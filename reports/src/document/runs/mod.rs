@@ -1,6 +1,7 @@
 //! The documents of a replay and a sweep, and the sections that searches and real runs share with them.
 //!
-//! No sentence repeats a number of a table, except the headline. The table of [`HEADLINES`] chooses the metrics.
+//! By default the terminal has the answer, one table, every failure, and the next command. `--verbose` and the
+//! page have the other tables. The table of [`HEADLINES`] chooses the metrics.
 
 mod capacity;
 mod checks;
@@ -14,16 +15,16 @@ mod search;
 mod story;
 mod timestamps;
 
-use isrlab_runner::folder::Folder;
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Plan, Results, Statistic, VERSION};
-use isrlab_sim::event::Cause;
+use isrlab_runner::folder::{Folder, REPORT_FILE};
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Outcome, Plan, Results, Statistic, VERSION};
+use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 pub use real::reproduction;
 pub use search::search;
 use serde_json::json;
 
-use super::{Block, Cell, Document, Section, TableBuilder, Verdict, non_empty};
+use super::{Block, Cell, Document, INTRODUCTION, Section, TableBuilder, Verdict, non_empty};
 use crate::figure::Figure;
 use crate::grid::{Estimate, Grid};
 use crate::group::grouped;
@@ -43,6 +44,8 @@ const ALWAYS_SHOWN: [MetricId; 9] = [
     MetricId::ProduceLatencyP99Ms,
     MetricId::RecordsAppended,
 ];
+/// The number of properties and metrics in the table of results, without `--verbose`.
+const BRIEF_COLUMNS_MAX: usize = 6;
 const UNLABELLED_MAX: usize = 2;
 /// More profiles than this are counted, not named.
 const NAMED_MAX: usize = 3;
@@ -58,7 +61,9 @@ pub fn replay(
 ) -> Document {
     let grid = Grid::new(results);
     let first = metrics(&grid, UNLABELLED_MAX);
-    simulated(&grid, first, details, figures, folder)
+    let mut document = simulated(&grid, first, details, figures, folder);
+    suggest(&mut document, after_replay(results));
+    document
 }
 
 /// Builds the document of `isrlab sweep`.
@@ -72,7 +77,45 @@ pub fn sweep(results: &Results, figures: &[Figure], folder: Option<&Folder>) -> 
     let mut document = simulated(&grid, first, &Details::default(), figures, folder);
     let remarks = &mut document.verdict.remarks;
     remarks.extend(grids::failure_rate(results));
+    suggest(&mut document, after_sweep(results));
     document
+}
+
+/// Ends the terminal text with the next command, in one paragraph with the list of files.
+fn suggest(document: &mut Document, next: Option<Block>) {
+    match document.sections.last_mut() {
+        Some(files) if files.id.is_empty() => files.blocks.extend(next),
+        _ => document.sections.push(Section::new("", "", next)),
+    }
+}
+
+fn after_replay(results: &Results) -> Option<Block> {
+    let (plan, latest) = (&results.plan, Profile::latest(None, None));
+    let compares_old_profiles = plan.profiles.len() > 1 && !plan.profiles.contains(&latest);
+    if compares_old_profiles && checks::has_true_summary(results) {
+        let plan = Plan {
+            profiles: vec![latest],
+            ..plan.clone()
+        };
+        return Some(Block::next(
+            "try the latest Kafka",
+            &plan.short_replay_command(),
+        ));
+    }
+    let command = format!("{} --verbose", plan.short_replay_command());
+    results
+        .is_complete()
+        .then(|| Block::brief(Block::next("see the details", &command)))
+}
+
+fn after_sweep(results: &Results) -> Option<Block> {
+    let cell = results.worst_cell().filter(|_| results.is_complete())?;
+    let purpose = match cell.runs_failed {
+        0 => "look at one run",
+        _ => "look at a run that failed",
+    };
+    let command = results.plan.repeat_command(cell.cell, cell.worst_seed);
+    Some(Block::next(purpose, &format!("{command} --verbose")))
 }
 
 /// Builds a document about a written scenario.
@@ -94,108 +137,161 @@ fn simulated(
     let figures = figures
         .iter()
         .sorted_by_key(|figure| match figure.name.as_str() {
+            "latency" => 3,
             "timeline" if !is_about_one_isr => 2,
             "overview" => 1,
             _ => 0,
         });
     let figures = Section::new("figures", "Figures", figures.map(Block::from));
     let (problems, is_brief) = (checks::problems(results), checks::is_brief(results));
-    // No table about the cluster explains a mistake in a formula.
-    let causes = problems.iter().map(|totals| &*totals[0].check.cause);
-    let blames_formula = causes.dedup().eq([Cause::OwnFormula.name()]);
-    let mut sections = arranged(plan, [first, figures], details, is_brief || blames_formula);
+    let subject = Subject::of(plan, details);
+    let mut sections = arranged(results, [first, figures], details, subject);
     let mut list = checks::list(results, &problems, checks::quote);
     if is_brief {
-        list = Block::on_page([list]);
+        list = Block::verbose([list]);
     }
-    let is_example = checks::has_true_summary(results);
-    let tally = checks::tally(
-        results,
-        is_example,
-        Some(checks::HOW_TO_RESUME),
-        checks::quote,
-    );
-    let blocks = chain!([list], tally, caveats(results).map(Block::Note));
+    let tally = checks::tally(results, Some(checks::HOW_TO_RESUME), checks::quote);
+    let blocks = chain!([list], tally, caveats(results));
     sections.extend([
-        checks::section(!problems.is_empty() && !is_brief, blocks),
-        story::section(plan, details, is_brief),
+        checks::section(blocks),
+        story::section(plan, details).verbose(),
         Section::new("metrics", "All metrics", all_metrics(grid)),
         reproduce(results, &same_bytes()),
     ]);
-    let answers = [lag::answer(details), timestamps::answer(details)].concat();
-    if !is_brief || answers.is_empty() {
-        let verdict = headline::verdict(grid, &answers);
-        return document(results, scope(grid), verdict, sections, folder);
+    if checks::has_true_summary(results) {
+        let summary = plan.scenario.file().summary().lines().map(Block::note);
+        sections.insert(
+            0,
+            Section::new(INTRODUCTION, "Question", summary).titled(false),
+        );
+    } else if plan.scenario.is_built_in() && plan.axes.is_empty() && plan.overrides().is_empty() {
+        let title = Block::brief(Block::Note(format!("Scenario: {}", plan.scenario.title())));
+        sections.insert(0, Section::new(INTRODUCTION, "", [title]));
     }
-    let summary = plan.scenario.file().summary().lines().map(Block::note);
-    sections.insert(
-        0,
-        Section::new("question", "Question", summary).titled(false),
-    );
-    let main_files = folder.map(|folder| {
-        let stems = ["lag.", "timestamps.", "checks.", "report."];
-        let all = folder.manifest.files.iter();
-        let mut main = all.filter(|file| stems.iter().any(|it| file.starts_with(it)));
-        files(folder, &format!("{} and more", main.join(", ")))
-    });
-    sections.extend(main_files);
-    let verdict = headline::from_answers(grid, answers);
-    document(results, scope(grid), verdict, sections, None)
+    let mut answers = timestamps::answer(details);
+    if subject == Subject::Formulas {
+        answers.splice(..0, lag::answer(details));
+    }
+    let verdict = if is_brief && !answers.is_empty() {
+        headline::from_answers(grid, answers)
+    } else {
+        let reasons = chain!(incidents::answer(details), lag::unprocessed(details));
+        answers.splice(..0, reasons);
+        headline::verdict(grid, &answers)
+    };
+    document(results, scope(grid), verdict, sections, folder)
 }
 
-fn files(folder: &Folder, names: &str) -> Section {
-    let path = folder.path().display();
-    Section::new("", "", [Block::Note(format!("Files in {path}: {names}"))])
+fn files(folder: &Folder) -> Section {
+    let (path, names) = (folder.path().display(), &folder.manifest.files);
+    let line = |names: String| Block::Note(format!("Files in {path}: {names}"));
+    let brief = line(format!("{REPORT_FILE} and more"));
+    Section::new(
+        "",
+        "",
+        [
+            Block::brief(brief),
+            Block::verbose([line(names.join(", "))]),
+        ],
+    )
 }
 
-/// Adds the sections about the details of one seed, and puts the most relevant first.
-///
-/// Lags and timestamps precede the results, unless those are about several seeds, or an ISR or a leader changed.
-/// If the report then `is_brief`, the terminal shows only their comparisons.
+/// The subject of the one table that the terminal shows by default.
+#[derive(Clone, Copy, PartialEq)]
+enum Subject {
+    Metrics,
+    Backlogs,
+    Formulas,
+    Timestamps,
+}
+
+impl Subject {
+    /// The other tables are about one seed, and matter less than a change of an ISR or a leader.
+    fn of(plan: &Plan, details: &Details) -> Self {
+        let has_changes = details.runs.iter().any(|run| {
+            [MetricId::IsrShrinks, MetricId::LeaderChanges]
+                .into_iter()
+                .any(|metric| run.record.value(metric) > Some(0.0))
+        });
+        let runs = details.runs.iter();
+        let readers = runs
+            .flat_map(|run| run.end_of_load().lag.readers.values())
+            .collect_vec();
+        if plan.seeds.count > 1 || details.runs.is_empty() {
+            Subject::Metrics
+        } else if !readers.is_empty() && !plan.scenario.formulas().is_empty() {
+            Subject::Formulas
+        } else if has_changes {
+            Subject::Metrics
+        } else if readers
+            .iter()
+            .any(|it| it.outlook().is_behind() || it.unprocessed() > 0)
+        {
+            Subject::Backlogs
+        } else if !readers.is_empty() {
+            Subject::Formulas
+        } else if timestamps::answer(details).is_empty() {
+            Subject::Metrics
+        } else {
+            Subject::Timestamps
+        }
+    }
+}
+
+/// Returns the table about `subject`, the figures, and then the details for `--verbose`.
 fn arranged(
-    plan: &Plan,
-    [mut results, figures]: [Section; 2],
+    results: &Results,
+    [mut metrics, figures]: [Section; 2],
     details: &Details,
-    is_brief: bool,
+    subject: Subject,
 ) -> Vec<Section> {
-    let backlog = Section::new("backlog", "Backlog", lag::backlogs(details));
-    let comparisons = non_empty([
-        Section::new("lag", "Reported lag", lag::comparison(details)),
-        Section::new(
-            "timestamps",
-            "Timestamps",
-            timestamps::blocks(details, plan.seeds.count > 1),
+    let has_several_seeds = results.plan.seeds.count > 1;
+    if let Some(run) = details.runs.first().filter(|_| has_several_seeds) {
+        let reason = if results.outcome() >= Outcome::Failed {
+            "which failed"
+        } else {
+            "in which clients and replicas were affected most"
+        };
+        let seed = run.record.seed;
+        metrics.blocks.push(Block::Note(format!(
+            "The figures and details show seed {seed}, {reason}."
+        )));
+    }
+    let is_introduced = checks::has_true_summary(results);
+    let formulas = lag::comparison(details, is_introduced);
+    let timestamps = timestamps::blocks(details, has_several_seeds, is_introduced);
+    let mut sections = vec![figures];
+    for (about, section) in [
+        (Subject::Metrics, metrics),
+        (
+            Subject::Backlogs,
+            Section::new("backlog", "Backlog", lag::backlogs(details)),
         ),
-    ]);
-    let cluster = non_empty([
+        (
+            Subject::Formulas,
+            Section::new("lag", "Reported lag", formulas),
+        ),
+        (
+            Subject::Timestamps,
+            Section::new("timestamps", "Timestamps", timestamps),
+        ),
+    ] {
+        if about == subject {
+            sections.insert(0, section.titled(false));
+        } else {
+            sections.push(section.titled(false).verbose());
+        }
+    }
+    sections.extend([
         Section::new(
             "bottlenecks",
-            "Capacity and operations",
+            "Capacity and maintenance",
             capacity::blocks(details),
-        ),
-        Section::new("incidents", "Incidents", incidents::blocks(details)),
+        )
+        .titled(false),
+        Section::new("incidents", "Incidents", incidents::blocks(details)).titled(false),
     ]);
-    if plan.seeds.count > 1
-        && comparisons.len() + cluster.len() > 0
-        && let Some(run) = details.runs.first()
-    {
-        let seed = run.record.seed;
-        let note = format!("The details below are those of the worst seed, {seed}.");
-        results.blocks.push(Block::Note(note));
-    }
-    let has_changes = details.runs.iter().any(|run| {
-        [MetricId::IsrShrinks, MetricId::LeaderChanges]
-            .into_iter()
-            .any(|metric| run.record.value(metric) > Some(0.0))
-    });
-    if comparisons.is_empty() || plan.seeds.count > 1 || has_changes {
-        chain!([results, figures, backlog], comparisons, cluster).collect()
-    } else if is_brief {
-        let others = chain!([backlog, results], cluster).map(Section::on_page);
-        chain!(comparisons, [figures], others).collect()
-    } else {
-        chain!([backlog], comparisons, [figures, results], cluster).collect()
-    }
+    sections
 }
 
 /// Adds the list of files. `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
@@ -207,7 +303,7 @@ fn document(
     folder: Option<&Folder>,
 ) -> Document {
     let plan = &results.plan;
-    sections.extend(folder.map(|it| files(it, &it.manifest.files.join(", "))));
+    sections.extend(folder.map(files));
     let findings = checks::findings(results)
         .into_iter()
         .map(|(finding, totals)| {
@@ -254,6 +350,9 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     if unlabelled.len() <= unlabelled_max {
         asked.extend(unlabelled);
     }
+    if !plan.scenario.file().faults.is_empty() {
+        asked.push(MetricId::RecordsLost.into());
+    }
     let is_harm = |name: &str| {
         grid.results
             .of_kind(CheckKind::Harm)
@@ -274,7 +373,8 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     let all = shown
         .map(|row| row.metric.into())
         .chain(flapped)
-        .chain(asked)
+        .chain(asked.iter().copied())
+        .chain([MetricId::IsrShrinksByLeader.into()])
         .unique();
     let extremes = |metric| {
         cells
@@ -282,12 +382,38 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
             .flat_map(move |cell| [cell.metric(metric).min(), cell.metric(metric).max()])
             .flatten()
     };
-    let (zeros, metrics): (Vec<_>, Vec<_>) = all
+    let is_zero = |metric: &Statistic| extremes(*metric).all(|value| value == 0.0);
+    let all = all
         .filter(|&metric| extremes(metric).count() > 0)
-        .partition(|&metric| extremes(metric).all(|value| value == 0.0));
+        .collect_vec();
+    let (zeros, others): (Vec<_>, Vec<_>) = all.iter().copied().partition(is_zero);
+    let room = BRIEF_COLUMNS_MAX.saturating_sub(checks::named_properties(plan).count());
+    let main = (all.iter().copied().enumerate())
+        .filter(|(_, it)| asked.contains(it) || !is_zero(it))
+        .sorted_by_key(|(_, it)| !asked.contains(it))
+        .take(room.max(1))
+        .sorted()
+        .map(|(_, metric)| metric);
+    // Without a network between producers and brokers there is no latency to measure.
+    let zeros = zeros
+        .into_iter()
+        .filter(|&metric| metric != MetricId::ProduceLatencyP99Ms.into())
+        .map(wording::label)
+        .join(", ");
+    let note = (!zeros.is_empty()).then(|| Block::Note(format!("Always 0: {zeros}.")));
+    let blocks = [
+        Block::brief(metric_table(grid, main.collect())),
+        Block::verbose(chain!([metric_table(grid, others)], note)),
+    ];
+    Section::new("results", "Results", blocks)
+}
+
+/// With one seed each profile has a row. With several, each metric has one for each profile.
+fn metric_table(grid: &Grid<'_>, metrics: Vec<Statistic>) -> Block {
+    let Results { plan, cells, .. } = grid.results;
     let number =
         |metric: Statistic, value| Cell::number(value, |value| wording::value(metric, value));
-    let table = if plan.seeds.count == 1 {
+    if plan.seeds.count == 1 {
         let mut table = TableBuilder::new("Results", cells);
         table.text("profile", |cell| cell.profile.clone());
         for name in checks::named_properties(plan) {
@@ -328,15 +454,7 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
                 extreme(metric, cell.metric(metric).max())
             })
             .build()
-    };
-    // Without a network between producers and brokers there is no latency to measure.
-    let zeros = zeros
-        .into_iter()
-        .filter(|&metric| metric != MetricId::ProduceLatencyP99Ms.into())
-        .map(wording::label)
-        .join(", ");
-    let note = (!zeros.is_empty()).then(|| format!("Always 0: {zeros}."));
-    Section::new("results", "Results", chain!([table], note.map(Block::Note)))
+    }
 }
 
 /// Tabulates every metric that is not 0, unless keys are varied.
@@ -369,7 +487,7 @@ fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
 }
 
 /// Returns the sentences about the simulator, the load and the clients without which the results could mislead.
-fn caveats(results: &Results) -> impl Iterator<Item = String> {
+fn caveats(results: &Results) -> impl Iterator<Item = Block> {
     let plan = &results.plan;
     let missing = results.not_simulated.iter();
     let missing = missing.map(|it| format!("Not simulated: {it}"));
@@ -395,7 +513,7 @@ fn caveats(results: &Results) -> impl Iterator<Item = String> {
         .unique()
         .collect_vec();
     let specs = cells.iter().take(plan.profiles.len()).map(|it| &it.spec);
-    chain!(missing, parts, rates, coarse, clients::differences(specs))
+    chain!(missing, parts, rates, coarse, clients::differences(specs)).map(Block::Note)
 }
 
 fn same_bytes() -> String {

@@ -21,17 +21,17 @@ const ROWS_MAX: usize = 12;
 const LABELS: &[(&str, &str)] = &[
     ("ack_gap_ms_worst", "longest ack gap"),
     ("ack_gap_ms_best", "ack gap, best partition"),
-    ("read_gap_ms_worst", "longest read gap"),
+    ("read_gap_ms_worst", "longest consumer pause"),
     ("loss_with_acks_all", "loss with acks=all"),
     ("election_first_ms", "first election"),
     ("election_epoch_max", "last elected epoch"),
     ("fenced_first_ms", "first fencing"),
     ("unfenced_last_ms", "last unfencing"),
     ("isr_expand_last_ms", "last expand"),
-    ("isr_shrinks_by_leader", "shrinks by leaders"),
+    ("isr_shrinks_by_leader", "IsrShrinks"),
     ("isr_removed_brokers", "brokers that left an ISR"),
     ("isrs_at_end", "final ISRs"),
-    ("under_replicated_ms", "UnderReplicated, sum"),
+    ("under_replicated_ms", "time with a reduced ISR, sum"),
     ("backfill_ms", "backfill"),
 ];
 
@@ -45,8 +45,8 @@ pub fn reproduction(
     let (plan, grid) = (&results.plan, Grid::new(results));
     let problems = checks::problems(results);
     let list = checks::list(results, &problems, quote);
-    let tally = checks::tally(results, false, None, quote);
-    let mut sections = vec![checks::section(!problems.is_empty(), chain!([list], tally))];
+    let tally = checks::tally(results, None, quote);
+    let mut sections = vec![checks::section(chain!([list], tally))];
     if !real.comparison.is_empty() {
         sections.push(comparison(&real.comparison));
     }

@@ -1,32 +1,42 @@
 //! The document of `isrlab fuzz`: its findings and its coverage.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{AS_WRITTEN, CUT_SHORT, THIN_FINDING, THIN_REFUSED};
+use isrlab_runner::fuzz::{AS_WRITTEN, CUT_SHORT, Example, THIN_FINDING, THIN_REFUSED};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use itertools::{Itertools, chain};
+use maud::html;
 
 use super::checks::{self, findings};
 use super::{NAMED_MAX, headline};
-use crate::document::{self, Block, Cell, Document, Section, TableBuilder, play_command};
+use crate::document::{Block, Document, Item, Section, play_command};
 use crate::human::{self, count, counted};
 use crate::wording::evidence;
 
-const LOSS_NOTE: &str = "! is allowed by name, or is a loss that the settings allow. \
-    --strict fails on such a loss, unless it is allowed by name.";
+const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowed it, or the settings allow that loss. \
+    --strict fails on such a loss, unless you --allow it.";
 
 /// Builds the document of `isrlab fuzz`.
 pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let mut problems = checks::problems(results);
-    // The table of findings has the others.
+    // The list of findings has the others.
     problems.retain(|it| it[0].check.status < Status::Allowed || it[0].outcome == Outcome::Bug);
     let list = checks::list(results, &problems, quote);
-    let tally = checks::tally(results, false, Some(checks::HOW_TO_RESUME), quote);
-    let mut sections = sections(results, folder);
-    sections.push(checks::section(true, chain!([list], tally)));
-    sections.push(super::reproduce(results, &super::same_bytes()));
+    let tally = checks::tally(results, Some(checks::HOW_TO_RESUME), quote);
+    let findings = findings(results);
+    let items = Block::items(findings.iter().map(|it| describe(results, it)));
+    let notes = notes(results, &findings).into_iter().map(Block::Note);
+    let steps = examples(results).flat_map(steps);
+    let sections = vec![
+        Section::new("findings", "Findings", chain!([items], notes)),
+        Section::new("examples", "What happened", [Block::on_page(steps)]),
+        Section::new("coverage", "Coverage", coverage(results)),
+        checks::section(chain!([list], tally)),
+        Section::new("", "Next", commands(results, &findings, folder)),
+        super::reproduce(results, &super::same_bytes()),
+    ];
     let outcome = results.outcome();
     let gap = headline::worst_check(results)
         .filter(|_| outcome < Outcome::Failed && outcome > Outcome::Tolerated)
@@ -69,7 +79,7 @@ fn summary(results: &Results) -> String {
     let mut runs = counted(results.runs_finished, "run");
     if let Some(search) = results.search.as_ref().filter(|it| it.runs_thin > 0) {
         let [written, thin] = [search.runs_as_written, search.runs_thin].map(count);
-        runs += &format!(" ({written} as written, {thin} thin)");
+        runs += &format!(" ({written} at full load, {thin} thin)");
     }
     let new = if findings
         .iter()
@@ -97,50 +107,73 @@ fn summary(results: &Results) -> String {
     text
 }
 
-fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
-    let (plan, findings) = (&results.plan, findings(results));
-    let examples = || {
-        results
-            .search
-            .iter()
-            .flat_map(|search| &search.examples)
-            .filter(|it| !it.files.is_empty())
+/// A finding with its totals, the worst first.
+type Found<'a> = (Finding, Vec<&'a CheckTotal>);
+
+/// Iterates over the examples that were saved.
+fn examples(results: &Results) -> impl Iterator<Item = &Example> {
+    let all = results.search.iter().flat_map(|search| &search.examples);
+    all.filter(|it| !it.files.is_empty())
+}
+
+/// Says what is violated, how often and why.
+fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
+    let check = &totals[0].check;
+    let mut runs = counted(totals.iter().map(|it| it.runs).sum::<u64>(), "run");
+    let thin = named(results, THIN_FINDING).filter(|it| it.check.cause == finding.to_string());
+    let thin: u64 = thin.map(|it| it.runs).sum();
+    if thin > 0 {
+        runs += &format!(" (and seen in {})", counted(thin, "thin run"));
+    }
+    let name = &check.name;
+    let sentence = match (finding.kind, check.sentence()) {
+        (CheckKind::Expectation, _) => format!("The expectation \"{name}\" fails in {runs}."),
+        (_, "") => format!("{name} in {runs}: {}", evidence(check)),
+        _ if check.cause.is_empty() => format!("{name} is violated in {runs}."),
+        _ => format!("{name} is violated in {runs} (cause: {}).", check.cause),
     };
-    let example = |finding: &Finding| examples().find(|it| it.finding == *finding);
-    let mut table = TableBuilder::new("Findings", &findings);
-    table
-        .text("property", |(finding, totals)| {
-            format!(
-                "{} {}",
-                document::Mark::from(totals[0].outcome).symbol(),
-                finding.property
-            )
-        })
-        .text("cause", |(finding, _)| finding.cause.clone())
-        .number("runs", |(_, totals)| {
-            Cell::count(totals.iter().map(|it| it.runs).sum::<u64>())
-        })
-        .number("first seed", |(_, totals)| {
-            totals
-                .iter()
-                .flat_map(|it| it.seed)
-                .min()
-                .unwrap_or(0)
-                .to_string()
-                .into()
-        });
-    let thin = || named(results, THIN_FINDING);
-    if thin().next().is_some() {
-        table.number("seen thin", |(finding, _)| {
-            let same = thin().filter(|it| it.check.cause == finding.to_string());
-            Cell::count(same.map(|it| it.runs).sum::<u64>())
-        });
+    let mut details = Vec::new();
+    if finding.kind != CheckKind::Expectation && !check.sentence().is_empty() {
+        details.push(format!("What should hold: {}.", check.sentence()));
     }
-    if examples().next().is_some() {
-        table.text("example", |(finding, _)| {
-            example(finding).map_or("", |it| &it.files[0])
-        });
+    if !check.explanation().is_empty() {
+        details.push(format!("Why it fails: {}", check.explanation()));
     }
+    let example = examples(results).find(|it| it.finding == *finding);
+    let first_seed = totals.iter().flat_map(|it| it.seed).min();
+    details.extend(match example {
+        Some(it) => Some(format!("Example: {}, from seed {}", it.files[0], it.seed)),
+        None => first_seed.map(|seed| format!("First found with seed {seed}.")),
+    });
+    Item::new(totals[0].outcome.into(), sentence, details)
+}
+
+/// Tells one example step by step. The page must not depend on the name of its folder.
+fn steps(example: &Example) -> [Block; 2] {
+    let Finding {
+        property, cause, ..
+    } = &example.finding;
+    let labels = ["The scenario", "Before it was minimised"];
+    let markup = html! {
+        h3 { (property) @if !cause.is_empty() { ": " (cause) } }
+        p { "Found with seed " (example.seed) " under " (example.profile) "." }
+        @if !example.story.is_empty() {
+            ol { @for step in &example.story { li { (step) } } }
+        }
+        p { @for (label, file) in labels.iter().zip(&example.files) {
+            (label) ": " a href=(file) { (file) } ". "
+        } }
+    };
+    let play = play_command(example.files[0].as_ref());
+    [
+        Block::Rendered(String::new(), markup),
+        Block::command("Watch it, from this folder:", &play),
+    ]
+}
+
+/// Returns the remarks below the list of findings.
+fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
+    let plan = &results.plan;
     let mut notes = Vec::new();
     let tolerated = findings
         .iter()
@@ -148,11 +181,10 @@ fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
         .filter(|it| it.outcome < Outcome::Failed);
     match tolerated.map(|it| it.check.status).max() {
         Some(Status::Violated) => notes.push(LOSS_NOTE.to_owned()),
-        Some(_) => notes.push("! is allowed by name.".to_owned()),
+        Some(_) => notes.push("You allowed the findings marked !.".to_owned()),
         None => {}
     }
-    let distinct = || examples().unique_by(|it| &it.files[0]);
-    for example in distinct() {
+    for example in examples(results).unique_by(|it| &it.files[0]) {
         let file = &example.files[0];
         if example.fails_without_faults {
             notes.push(format!("{file} also fails without faults."));
@@ -174,21 +206,27 @@ fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
     if !unused.is_empty() {
         notes.push(format!("Allowed, but never found: {unused}."));
     }
-    let unconfirmed = thin()
+    let unconfirmed = named(results, THIN_FINDING)
         .map(|it| &it.check.cause)
         .filter(|&name| findings.iter().all(|(it, _)| it.to_string() != *name))
         .unique()
         .join(", ");
     if !unconfirmed.is_empty() {
         notes.push(format!(
-            "Only in thin runs, and not confirmed as written: {unconfirmed}."
+            "Only in thin runs, and not confirmed at full load: {unconfirmed}."
         ));
     }
+    notes
+}
 
+/// Returns the commands to run next.
+fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) -> Vec<Block> {
+    let plan = &results.plan;
+    let gate = plan.gate.with_scenario(&plan.scenario);
     let mut commands = Vec::new();
     if let Some((example, folder)) = findings
         .iter()
-        .find_map(|(finding, _)| example(finding))
+        .find_map(|(finding, _)| examples(results).find(|it| it.finding == *finding))
         .zip(folder)
     {
         let Finding { kind, property, .. } = &example.finding;
@@ -205,18 +243,24 @@ fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
                 quoted(&folder.file(file).to_string_lossy())
             )
         };
-        let labels = [
-            "Replay an example:",
-            "Shrinking also changes the cluster. Replay the example in the original one:",
-        ];
-        commands.extend(labels.into_iter().zip(example.files.iter().map(replay)));
-        commands.push((
-            "Watch it in the browser:",
-            play_command(&folder.file(&example.files[0])),
+        let smallest = &example.files[0];
+        commands.push(Block::command(
+            "report.html tells each finding step by step. Replay the first:",
+            &replay(smallest),
         ));
+        let original = example.files.get(1).map(|file| {
+            Block::command(
+                "Replay it as it was before it was minimised:",
+                &replay(file),
+            )
+        });
+        let play = play_command(&folder.file(smallest));
+        let play = Block::command("Watch it in the browser:", &play);
+        commands.push(Block::verbose(chain!(original, [play])));
     }
     if results.is_complete() {
-        commands.push(("Repeat this search:", results.command.clone()));
+        let repeat = Block::command("Repeat this search:", &results.command);
+        commands.push(Block::verbose([repeat]));
     }
     let failures = findings.iter().filter(|(_, totals)| {
         totals[0].outcome == Outcome::Failed && !totals[0].check.is_required()
@@ -227,34 +271,10 @@ fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
         .unique()
         .join(" ");
     if !options.is_empty() {
-        commands.push(("To fail only on new findings, as in CI, add:", options));
+        let label = "To fail only on new findings, as in CI, add:";
+        commands.push(Block::command(label, &options));
     }
-    vec![
-        Section::new(
-            "findings",
-            "Findings",
-            chain!([table.build()], notes.into_iter().map(Block::Note)),
-        ),
-        Section::new("coverage", "Coverage", coverage(results)),
-        Section::new(
-            "",
-            "Commands",
-            commands
-                .into_iter()
-                .map(|(label, command)| Block::command(label, &command)),
-        ),
-        // The page must not depend on the name of its folder.
-        Section::new(
-            "examples",
-            "Examples",
-            [Block::on_page(distinct().map(|example| {
-                Block::command(
-                    "Watch it, from this folder:",
-                    &play_command(example.files[0].as_ref()),
-                )
-            }))],
-        ),
-    ]
+    commands
 }
 
 fn coverage(results: &Results) -> Vec<Block> {
@@ -277,9 +297,9 @@ fn coverage(results: &Results) -> Vec<Block> {
         }
     };
     let mut pairs = vec![
-        ("combinations of conditions reached", count(search.states)),
+        ("combinations of situations reached", count(search.states)),
         (
-            "conditions never reached",
+            "situations never reached",
             or_none(search.conditions_never_reached),
         ),
         (
@@ -297,17 +317,18 @@ fn coverage(results: &Results) -> Vec<Block> {
     if runs_with(CUT_SHORT) > 0 {
         pairs.push((CUT_SHORT, count(runs_with(CUT_SHORT))));
     }
-    let mut blocks = vec![Block::definitions(pairs)];
+    let mut blocks = vec![Block::verbose([Block::definitions(pairs)])];
     if search.runs_thin > 0 {
         blocks.push(Block::Text(
-            "Thin runs have a lower load, and are repeated as written if they find something new. \
-             Only runs as written decide properties and expectations. --set fuzz.thin=false runs all seeds as written."
+            "To save time, a thin run has a lower load and fewer partitions. If it finds something new, \
+             it is repeated at full load. Only runs at full load decide whether a property holds. \
+             --set fuzz.thin=false runs all seeds at full load."
                 .into(),
         ));
     }
     for total in named(results, THIN_REFUSED) {
         blocks.push(Block::Text(format!(
-            "{} under {} could not be simulated, and ran again as written. The first error: {}",
+            "{} under {} could not be simulated, and ran again at full load. The first error: {}",
             counted(total.runs, "thin run"),
             total.profile,
             total.check.evidence
@@ -315,7 +336,7 @@ fn coverage(results: &Results) -> Vec<Block> {
     }
     let reasons = named(results, AS_WRITTEN).map(|it| &it.check.evidence);
     let reasons = reasons.filter(|it| !it.is_empty()).unique();
-    blocks.extend(reasons.map(|it| Block::Text(format!("Seeds ran as written, because {it}."))));
+    blocks.extend(reasons.map(|it| Block::Text(format!("Seeds ran at full load, because {it}."))));
     let limits = file.fuzz.clone().unwrap_or_default();
     if limits.safe != Some(false) {
         let is_random = limits.random_cluster == Some(true);
@@ -324,11 +345,14 @@ fn coverage(results: &Results) -> Vec<Block> {
         } else {
             ""
         };
-        blocks.push(Block::Text(format!(
-            "Not tried: unclean elections, and lost data in a run in which min.insync.replicas{floor} \
-             brokers stop uncleanly or a reassignment is cancelled. Kafka can lose records then. \
-             --set fuzz.safe=false includes them."
-        )));
+        blocks.push(Block::text(
+            "The search skipped faults that Kafka does not promise to survive, such as the forced \
+             (unclean) election of a replica that is behind. --set fuzz.safe=false includes them.",
+        ));
+        blocks.push(Block::verbose([Block::Text(format!(
+            "It lets a broker lose its disk or power only in runs in which fewer than \
+             min.insync.replicas{floor} brokers stop uncleanly, and no reassignment is cancelled."
+        ))]));
     }
     if !file.faults.is_empty() {
         let faults = counted(file.faults.len(), "fault");

@@ -12,8 +12,8 @@ use crate::run_log::Details;
 use crate::story::{short_story, steps_to};
 
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
-/// unless it is ordinary or the report `is_brief`.
-pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section {
+/// unless it is ordinary.
+pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
     let checks = details.runs.iter().flat_map(|run| {
         let checks = run.record.checks.iter();
         checks.filter_map(move |check| Some((run, check, check.violation.as_deref()?)))
@@ -35,7 +35,7 @@ pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section
             check.name,
             run.spec.profile.name()
         );
-        if blocks.is_empty() && !is_ordinary(check) && !is_brief {
+        if blocks.is_empty() && !is_ordinary(check) {
             blocks.push(Block::Note(format!("{title}: the main steps")));
             blocks.extend(short_story(&steps).map(Block::Text));
         }
@@ -48,7 +48,7 @@ pub(crate) fn section(plan: &Plan, details: &Details, is_brief: bool) -> Section
             [Block::items(items)],
         ));
     }
-    Section::new("stories", "Stories", blocks).titled(false)
+    Section::new("stories", "What happened, step by step", blocks).titled(false)
 }
 
 /// Returns whether the settings allow a violation, and no defect of Kafka causes it.

@@ -61,7 +61,7 @@ fn describe_effect(stats: &TimestampStats) -> String {
         )
     } else if error > 0 {
         format!(
-            "accepted timestamps up to {} wrong",
+            "accepted timestamps that were up to {} wrong",
             human::duration(error as f64)
         )
     } else {
@@ -70,7 +70,12 @@ fn describe_effect(stats: &TimestampStats) -> String {
 }
 
 /// With several seeds the headline has no [`answer`], so the policies follow the table.
-pub(crate) fn blocks(details: &Details, has_several_seeds: bool) -> Vec<Block> {
+/// If the report `is_introduced` by a summary, that explains the columns.
+pub(crate) fn blocks(
+    details: &Details,
+    has_several_seeds: bool,
+    is_introduced: bool,
+) -> Vec<Block> {
     let titles = [
         "topic",
         "producer",
@@ -81,11 +86,33 @@ pub(crate) fn blocks(details: &Details, has_several_seeds: bool) -> Vec<Block> {
         "stored time",
         "wrapper's time",
     ];
-    let mut blocks = details.table(titles, rows);
+    let without_wrappers = details.table(titles, |run| {
+        let mut rows = rows(run);
+        rows.iter_mut()
+            .for_each(|[.., wrapper]| *wrapper = Cell::default());
+        rows
+    });
+    let mut blocks = without_wrappers.into_iter().map(Block::brief).collect_vec();
     if !blocks[0].is_empty() {
-        blocks.push(Block::note(
-            "Sent time: largest distance from the leader's clock. Out of order: older than an earlier record.",
-        ));
+        blocks.push(Block::verbose(details.table(titles, rows)));
+        let legend = Block::note(
+            "The sent time is the largest distance from the leader's clock. A record is out of order if an earlier \
+             record in the log has a later timestamp.",
+        );
+        blocks.push(if is_introduced {
+            Block::verbose([legend])
+        } else {
+            legend
+        });
+        if details
+            .runs
+            .iter()
+            .any(|run| run.summary.timestamps.wrappers > 0)
+        {
+            blocks.push(Block::verbose([Block::note(
+                "A wrapper holds a compressed batch, and has a timestamp of its own. −1 means that it is not set.",
+            )]));
+        }
         if has_several_seeds {
             blocks.extend(details.notes(describe_policies));
         }
@@ -150,7 +177,9 @@ fn describe_batches(run: &RunDetails) -> Vec<String> {
     let valid = run.summary.timestamps.records_rejected_valid;
     Vec::from_iter((valid > 0).then(|| {
         let valid = human::counted(valid, "valid record");
-        format!("a batch is rejected as a whole, so the rejected ones include {valid}")
+        format!(
+            "one bad timestamp rejects its whole batch, so the rejected records include {valid}"
+        )
     }))
 }
 

@@ -177,6 +177,9 @@ impl<const R: usize> PartitionLeader<R> {
     }
 
     /// Like [`Self::out_of_sync`]. A custom rule also sees the offset of each fetch that has no response yet.
+    ///
+    /// The rule decides on one member at a time, and sees the size of the ISR after the removals so far. The lowest
+    /// slot comes first. The ISR model relies on that: it watches that follower, and lets the other one stop earlier.
     pub(crate) fn out_of_sync_with(
         &self,
         settings: &LeaderSettings,
@@ -184,18 +187,25 @@ impl<const R: usize> PartitionLeader<R> {
         pending_offset: impl Fn(ReplicaSlot) -> Option<Offset>,
     ) -> ReplicaSet {
         let (rules, leo) = (&settings.rules, self.log_end_offset);
-        let leaves = |&slot: &ReplicaSlot| {
+        let leaves = |slot: ReplicaSlot, isr_size: usize| {
             let base = (rules.out_of_sync).applies(&self.followers[slot], leo, now, settings.lag);
             rules.custom.map_or(base, |rule| {
                 let view = FollowerView {
                     pending_offset: pending_offset(slot).unwrap_or(UNKNOWN_OFFSET),
+                    isr_size,
                     ..self.view(settings, slot, now)
                 };
                 rule.leaves(&view, base)
             })
         };
         let members = self.isr.without(ReplicaSet::only(self.slot()));
-        members.iter().filter(leaves).collect()
+        let mut remaining = self.isr;
+        for slot in members.iter() {
+            if leaves(slot, remaining.len()) {
+                remaining = remaining.without(ReplicaSet::only(slot));
+            }
+        }
+        self.isr.without(remaining)
     }
 
     /// Removes members from the ISR, and then evaluates the high watermark.

@@ -39,7 +39,7 @@ pub struct FollowerView {
     pub caught_up: bool,
     /// Whether it is in the ISR, or the leader has proposed to add it.
     pub in_isr: bool,
-    /// The size of the committed ISR, including the leader.
+    /// The size of the committed ISR, including the leader. In [`IsrRule::leaves`] it falls with each removal.
     pub isr_size: usize,
     /// `min.insync.replicas`. From Kafka 3.7 on it is at most `replicas`.
     pub min_isr: usize,

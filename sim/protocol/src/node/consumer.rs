@@ -583,7 +583,10 @@ impl Consumer {
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
                 if records > 0 && self.pace != Pace::Polled {
-                    cx.emit(NodeEvent::ConsumerGap(cx.now - position.up_to_date));
+                    cx.emit(NodeEvent::ConsumerGap(
+                        position.partition,
+                        position.up_to_date,
+                    ));
                 }
                 for span in cx
                     .arena

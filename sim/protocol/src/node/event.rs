@@ -10,7 +10,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::{History, Span};
 use crate::profile::Defect;
 use crate::property::{Property, PropertySet};
-use crate::time::{SimDuration, SimTime};
+use crate::time::SimTime;
 use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, ReplicaSlot};
 
 /// An event of a node. A `replica` shows the state after the event. Events change no state.
@@ -211,8 +211,8 @@ pub enum NodeEvent<'a> {
         /// Records of one term. A response with several terms has an event for each.
         span: Span,
     },
-    /// A consumer got records, this long after it last got some or was at the log end.
-    ConsumerGap(SimDuration),
+    /// A consumer got records. It last got some, or was at the log end, at this time.
+    ConsumerGap(PartitionIndex, SimTime),
     /// A consumer has chosen a position without reading: at its start, or after a reset or truncation.
     ConsumerMoved {
         /// The partition of the position.

@@ -37,8 +37,8 @@ described_enum! {
     Kafka8733, "KAFKA-8733",
         "Followers leave the ISR when the leader is slow to read, although they fetch in time (KIP-501).";
     Kafka9672, "KAFKA-9672",
-        "While a reassignment removes a replica, the ISR check of its leader fails, and the other partitions \
-         of that broker are not checked either.";
+        "While a reassignment removes a replica, its leader fails when it looks for slow followers. \
+         It then skips its other partitions too.";
     Kafka12751, "KAFKA-12751",
         "A leader ignores the response to an ISR change that changed nothing. It cannot change the ISR again \
          before the next leader epoch (2.7.0 to 2.8.0).";
@@ -92,15 +92,15 @@ described_enum! {
          because joining only requires reaching the high watermark, which does not move.";
     ProduceStall, "produce-stall",
         "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
-         next record or fetch ends the wait, so a request with acks=all can time out. Without this defect \
+         next record or fetch ends the wait, so a request with acks=all can time out. Without this bug \
          the high watermark waits only for the ISR, as before KAFKA-4485.";
     // Found with isrlab. docs/findings describes each, with the fix that the switch applies.
     ForgottenProposal, "forgotten-proposal",
         "A leader reads metadata that it already knows, and stops waiting for a follower that it has proposed \
          for the ISR. The controller then adds that follower, and can elect it without the latest records (KRaft).";
     RemovedReplicaElected, "removed-replica-elected",
-        "A reassignment removes a replica, which deletes its log but stays an eligible leader replica. If it is \
-         added again, the controller can elect it without the records.";
+        "A reassignment removes a replica, which deletes its log. The controller still believes that it can \
+         safely lead. If it is added again, it can be elected without the records.";
     StaleFetchOffset, "stale-fetch-offset",
         "A leader misses the epoch of another leader, and keeps its followers' fetch offsets. They may have \
          truncated since, so it commits records that they no longer have.";
@@ -108,8 +108,8 @@ described_enum! {
         "After min.insync.replicas is raised, a leader commits records with the old value. The controller uses \
          the new value, keeps a replica without those records eligible, and can elect it.";
     ClearedElr, "cleared-elr",
-        "A change of min.insync.replicas deletes the eligible leader replicas and the last known leader, even if \
-         the ISR is still too small. A partition that has no leader then needs an unclean election.";
+        "Changing min.insync.replicas makes the controller forget which replicas can safely lead. A partition \
+         without a leader then stays offline until an election is forced, which can lose records.";
     MinIsrOfPartition0, "min-isr-of-partition-0",
         "The controller caps min.insync.replicas by the replicas of partition 0. A partition with more replicas \
          then gets too few eligible leader replicas, and one lost disk can destroy acknowledged records.";
@@ -120,8 +120,8 @@ described_enum! {
         "After a sequence error, an idempotent producer gives new sequence numbers to batches that a leader may \
          have stored. The leader then takes them for new ones.";
     StuckReassignment, "stuck-reassignment",
-        "A reassignment that replaces another can keep its list of added or of removed replicas. It then never \
-         completes (KRaft, except 3.8 to 4.2), or it removes a replica that it should keep (KRaft).";
+        "A new reassignment can wrongly inherit the old one's list of replicas to add or remove. It then removes \
+         the wrong replica, or never completes. In Kafka 3.8 to 4.2 it does complete.";
     ReassignedBelowMinIsr, "reassigned-below-min-isr",
         "A reassignment completes although fewer than min.insync.replicas members of the ISR remain, and deletes a \
          complete replica. Fewer lost disks than that setting can then destroy acknowledged records.";

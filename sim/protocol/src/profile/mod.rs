@@ -353,7 +353,7 @@ impl Profile {
 /// The parse error for an unknown profile name. For a version number, it suggests a profile.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no profile is called '{}'{}; the names are {}",
+    "no profile is called '{}'{} (the names are {})",
     name.escape_debug(),
     version_hint(name).unwrap_or_default(),
     Profile::all().map(|profile| profile.name).collect::<Vec<_>>().join(", ")
@@ -467,8 +467,8 @@ mod tests {
             ("3.9.1-zk", "did you mean kafka-3.9-zk?"),
             ("kafka-0.11", "did you mean kafka-0.11.0?"),
             ("kafka-4.0.1-zk", "removed ZooKeeper"),
-            ("kafka-3.9.99", "is 3.9.2, so use kafka-3.9;"),
-            ("kafka-3.8.2-zk", "is 3.8.1, so use kafka-3.8-zk;"),
+            ("kafka-3.9.99", "is 3.9.2, so use kafka-3.9 ("),
+            ("kafka-3.8.2-zk", "is 3.8.1, so use kafka-3.8-zk ("),
             ("kafka-1.2.0", "none covers"),
             ("kafka-2.0.1.7", "none covers"),
             ("kafka-10.0", "none covers"),

@@ -147,7 +147,7 @@ impl Profile {
                 controller = zookeeper(2, 2);
             }
             "kafka-2.3", "A new ZooKeeper controller removes dead brokers from the ISRs. Before, the leaders did it \
-                          when the lag time had passed.", {
+                          after replica.lag.time.max.ms.", {
                 controller = zookeeper(2, 3);
             }
             "kafka-2.4", "The leader updates the high watermark only when a fetch changed something, and responds \
@@ -184,7 +184,7 @@ impl Profile {
             "kafka-2.8", "No change to replication. Clients get topic ids (KIP-516).", {
                 defects = profile.defects.with(&[RebootstrapDuplicates]);
             }
-            "kafka-3.0", "A reassignment no longer disturbs the leader's ISR check (KAFKA-9672).", {
+            "kafka-3.0", "A reassignment no longer keeps a leader from removing slow followers (KAFKA-9672).", {
                 defects = profile.defects.without(&[Kafka9672]);
             }
             "kafka-3.1", "The high watermark advances as soon as the controller has approved a smaller ISR \

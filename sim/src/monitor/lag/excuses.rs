@@ -100,7 +100,7 @@ impl Excuses {
         };
         let deleted = self
             .is_start_deleted
-            .then_some("not promised after a deletion");
+            .then_some("not promised after records were deleted");
         let since_read = excuse_within(&self.epochs[self.read..]);
         match property {
             LagNeverNegative => behind,

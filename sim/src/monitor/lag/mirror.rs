@@ -259,7 +259,7 @@ impl MirrorRecord {
             .or(self
                 .conditions
                 .has_skipped
-                .then_some("not promised after a deletion"));
+                .then_some("not promised after records were deleted"));
         if let Some(lag) = lag {
             reports.check(LagNeverNegative, lag >= 0, None, round);
             let holds = lag <= backlog;

@@ -134,6 +134,7 @@ impl ShareRecord {
     ) {
         let (leader, end) = (state.leader, state.high_watermark);
         self.excuses.on_event(&event, state, committed);
+        self.unprocessed.on_event(state);
         match event {
             SharePartitionEvent::Moved | SharePartitionEvent::Altered(_) => {}
             SharePartitionEvent::FailedOver { old_start } => {
@@ -211,6 +212,7 @@ impl ShareRecord {
                 finished: state.finished,
                 described: self.reported.response,
                 unprocessed: self.unprocessed.count(state, self.readable(view, state)),
+                has_deleted: self.unprocessed.has_deleted,
             },
         }
     }

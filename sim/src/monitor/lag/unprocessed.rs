@@ -18,6 +18,10 @@ pub(super) struct Unprocessed {
     closed: i64,
     /// The lowest target of any offset reset.
     reset_min: Offset,
+    /// The leader's start offset at the last event.
+    start: Offset,
+    /// Whether records were deleted while they were waiting for a member.
+    pub has_deleted: bool,
 }
 
 impl Unprocessed {
@@ -26,8 +30,18 @@ impl Unprocessed {
         Unprocessed {
             open: Backlog::new(Gaps(None)),
             closed: 0,
+            start: 0,
+            has_deleted: false,
             reset_min: resets.min().unwrap_or(Offset::MAX),
         }
+    }
+
+    /// Notices if the start of the log has overtaken the group.
+    pub(super) fn on_event(&mut self, state: ShareView<'_>) {
+        let passed = self.start.max(state.first_offset)..state.log_start;
+        self.has_deleted |=
+            !state.starts_at_end && !passed.is_empty() && self.open.backlog_in(passed) > 0;
+        self.start = state.leader.start_offset();
     }
 
     pub(super) fn on_processed(&mut self, offsets: Range<Offset>, state: ShareView<'_>) {

@@ -99,15 +99,15 @@ impl Premise {
     };
     /// A periodic ISR check had a follower to check.
     pub const ISR_CHECKED: Premise = Premise {
-        sentence: "at least one ISR check had a follower to check",
+        sentence: "a leader looked for slow followers in its ISR",
         holds: |summary| summary.exercised.isr_checks > 0,
     };
     const TIME_TO_REJOIN: Premise = Premise {
-        sentence: "an ISR check had a follower to check, and each removed replica had a second to rejoin",
+        sentence: "a leader looked for slow followers in its ISR, and each removed replica had a second to rejoin",
         holds: |summary| summary.exercised.isr_checks > 0 && summary.replicas_left_at_end == 0,
     };
     const FOLLOWED: Premise = Premise {
-        sentence: "an ISR check had a follower to check, or a replica outside the ISR fetched",
+        sentence: "a leader looked for slow followers in its ISR, or a replica outside the ISR fetched",
         holds: |summary| summary.exercised.isr_checks + summary.exercised.join_attempts > 0,
     };
     /// A replica outside the ISR fetched.

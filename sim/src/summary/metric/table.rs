@@ -37,13 +37,13 @@ macro_rules! metrics {
 
 // id, name, label, unit, over_seeds, read_at, needs, on_real_brokers, premise, read, doc
 metrics! {
-    IsrShrinks, "isr_shrinks", Some("IsrShrinks"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
+    IsrShrinks, "isr_shrinks", Some("ISR removals"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |s| count(s.isr_shrinks),
         "Replicas removed from an ISR, by leaders or by the controller.";
-    IsrShrinksByLeader, "isr_shrinks_by_leader", None, Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
+    IsrShrinksByLeader, "isr_shrinks_by_leader", Some("IsrShrinks"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| count(s.isr_shrinks_by_leader),
         "Times a leader removed replicas from its ISR. `IsrShrinksPerSec` counts only these.";
-    IsrExpands, "isr_expands", Some("IsrExpands"), Count, Mean, EndOfLoad, Controller, Harm, FOLLOWED,
+    IsrExpands, "isr_expands", Some("ISR joins"), Count, Mean, EndOfLoad, Controller, Harm, FOLLOWED,
         |s| count(s.isr_expands),
         "Replicas that joined an ISR (`IsrExpandsPerSec`).";
     IsrChangesRefused, "isr_changes_refused", None, Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
@@ -58,7 +58,7 @@ metrics! {
     IsrLeftAtEnd, "isr_left_at_end", Some("left at the end"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| count(s.replicas_left_at_end),
         "Replicas that left an ISR in the last second of the load.";
-    IsrShrinkFirstMs, "isr_shrink_first_ms", Some("first shrink"), Moment, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
+    IsrShrinkFirstMs, "isr_shrink_first_ms", Some("first removal"), Moment, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| s.first_shrink.map_or(never(s, SimTime::ZERO), |at| nanos(at.as_nanos())),
         "When the first replica was removed from an ISR.";
     IsrChangeLastMs, "isr_change_last_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
@@ -67,10 +67,10 @@ metrics! {
     UnderReplicatedMs, "under_replicated_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| summed(s.history.health.under_replicated),
         "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`). From Kafka 2.5 on, replicas that are being added do not count.";
-    UnderReplicatedClockMs, "under_replicated_clock_ms", Some("UnderReplicated"), Milliseconds, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
+    UnderReplicatedClockMs, "under_replicated_clock_ms", Some("time with a reduced ISR"), Milliseconds, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |s| elapsed(s.history.health.under_replicated),
         "Elapsed time in which any partition was under-replicated.";
-    UnderMinIsrClockMs, "under_min_isr_clock_ms", Some("UnderMinIsr"), Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
+    UnderMinIsrClockMs, "under_min_isr_clock_ms", Some("time below min ISR"), Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| elapsed(s.history.health.under_min_isr),
         "Elapsed time in which any partition had fewer in-sync replicas than `min.insync.replicas`.";
     RecoveryMs, "recovery_ms", Some("in sync after"), Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
@@ -90,7 +90,7 @@ metrics! {
         "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`).";
     UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
         |s| outages(s, Timelines::total),
-        "Total time of outages, summed over partitions. A partition has an outage while one of its late records waits.";
+        "Total time of outages, summed over partitions. A partition has an outage while its records wait too long, by default for more than 1 s.";
     UnavailableMsMax, "unavailable_ms_max", Some("longest outage"), Milliseconds, Max, Settled, Brokers, Harm, WAITED,
         |s| outages(s, Timelines::longest),
         "Longest outage of one partition.";
@@ -114,14 +114,14 @@ metrics! {
         "Records that a replica did not truncate although its new leader had other records at their offsets.";
     HwStalls, "hw_stalls", None, Count, Mean, Settled, Brokers, Unobserved, APPENDED,
         |s| count(s.hw_stalls),
-        "Times the high watermark stalled: it was below the log end and did not advance for more than a second.";
+        "Times that a high watermark stood still below the log end for more than a second.";
     HwStalledMs, "hw_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, APPENDED,
         |s| above_threshold(s.hw_stalled_ns, s.hw_pause_max_ns),
-        "Total time in which a high watermark was stalled, counted from its last advance.";
+        "Total time in which a high watermark stood still below the log end. Only periods above a second count.";
     HwStalledMsMax, "hw_stalled_ms_max", None, Milliseconds, Max, Settled, Brokers, Unobserved, APPENDED,
         |s| above_threshold(if s.hw_stalls > 0 { s.hw_pause_max_ns } else { 0 }, s.hw_pause_max_ns),
-        "Longest stall of a high watermark.";
-    LagMessagesMax, "lag_messages_max", Some("MaxLag (records)"), Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
+        "Longest of the periods in `hw_stalled_ms`.";
+    LagMessagesMax, "lag_messages_max", Some("most records behind"), Count, Max, EndOfLoad, Brokers, Unobserved, REPLICATED,
         follower_lag,
         "Most records of a leader's log that a follower lacked. Unlike Kafka's `MaxLag`, it also grows while the follower is down.";
     Requests, "requests", None, Count, Mean, Settled, Brokers, Unobserved, RAN,
@@ -256,7 +256,7 @@ metrics! {
     ConsumerCaughtUpMs, "consumer_caught_up_ms", None, Milliseconds, Mean, EndOfLoad, Consumers, Unobserved, CONSUMED,
         |s| s.consumers.caught_up_ns.map_or(never(s, end(s)), nanos),
         "Longest time from the start of a consumer until it had reached the high watermark of each partition once.";
-    ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest read gap"), Milliseconds, Max, Settled, Consumers, Unobserved, CONSUMED,
+    ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest consumer pause"), Milliseconds, Max, Settled, Consumers, Unobserved, CONSUMED,
         |s| nanos(s.consumers.gap_max_ns),
         "Longest time in which a consumer received no records of a partition although there were new ones. It can include `fetch.max.wait.ms`.";
     TimestampBatchesAccepted, "timestamp_batches_accepted", None, Count, Mean, Settled, Timestamps, Unobserved, TIMESTAMPS_CHECKED,
@@ -469,9 +469,9 @@ metrics! {
         |s| peak(partitions(s.lag.mirrors())), PARTITION_BACKLOG_MAX;
     MirrorPartitionsBehind, "mirror_partitions_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(partitions(s.lag.mirrors()).filter(|it| it.outlook().is_behind()).count() as u64), PARTITIONS_BEHIND;
-    ShareBacklogLast, "share_backlog_last", Some("final share backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
+    ShareBacklogLast, "share_backlog_last", Some("final group backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(|it| it.backlog.records).sum()), BACKLOG_LAST;
-    ShareBacklogMax, "share_backlog_max", Some("peak share backlog"), Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
+    ShareBacklogMax, "share_backlog_max", Some("peak group backlog"), Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| peak(s.lag.share_groups().map(|it| &it.backlog)), BACKLOG_MAX;
     ShareBacklogGrowthPerS, "share_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| total_rate(s.lag.share_groups().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
@@ -509,7 +509,7 @@ const LAG_MIN: &str = "Lowest total lag that was reported.";
 const LAG_MAX: &str = "Highest total lag that was reported.";
 const LAG_BELOW_MAX: &str = "Largest amount by which the reported lag was too low, in records.";
 const LAG_ABOVE_MAX: &str = "Largest amount by which the reported lag was too high, in records.";
-const LAG_UNKNOWN: &str = "Checks of a partition in which no lag was reported.";
+const LAG_UNKNOWN: &str = "Samples of a partition in which no lag was reported.";
 const LAG_QUIET_RISES: &str = "Times that a partition's reported lag rose without new records; no value if records arrived between all reports.";
 const LAG_QUIET_RISE_MAX: &str =
     "Largest rise of a partition's reported lag without new records, in records.";

@@ -1,0 +1,132 @@
+//! The text of `replay`, `sweep` and `list`, with and without `--verbose`.
+
+use crate::common::{Got, Lab};
+
+/// Returns a folder with `s.toml`, which has three brokers, one partition, a producer and `more`.
+fn lab_with(more: &str) -> Lab {
+    let lab = Lab::new();
+    let cluster = "title = 't'\nduration = '60s'\nbrokers = 3\ncompare = 'kafka-4.4'\n\
+                   topic = [{ name = 't', replicas = [1, 2, 3] }]\nproducer = [{ name = 'p', rate = '10/s' }]";
+    lab.write("s.toml", format!("{cluster}\n{more}"));
+    lab
+}
+
+const CRASH: &str = "fault = [{ name = 'f', kind = 'crash', broker = 1, at = '5s', spread = '2s' }]\n\
+                     expect = [{ that = 'brief', holds = 'leaderless_ms_max <= 1s' }]";
+
+fn tables(got: &Got) -> usize {
+    got.out.lines().filter(|line| line.starts_with('─')).count()
+}
+
+#[test]
+fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
+    let lab = lab_with(CRASH);
+    for line in [
+        "isrlab replay s.toml",
+        "isrlab sweep s.toml --seeds 2 --vary broker.session.timeout.ms=6s,9s",
+    ] {
+        let got = lab
+            .run_line(line)
+            .code(1)
+            .out_has("got leaderless_ms_max")
+            .out_has("left the ISR and stayed out")
+            .out_has("guarantees were not tested");
+        assert!(
+            tables(&got) == 1 && !got.out.contains("recovers"),
+            "{}",
+            got.shown()
+        );
+        let next = got.out.split_once("\nNext, ").unwrap().1;
+        let details = lab.run_line(next.split_once(':').unwrap().1).code(1);
+        assert!(tables(&details.out_has("Not tested: recovers")) > 1);
+    }
+}
+
+#[test]
+fn the_list_begins_with_the_tickets_and_has_one_line_for_each_scenario() {
+    let list = Lab::new().run(&["list"]).out;
+    let names = list.lines().skip(1).filter_map(|it| it.split(' ').next());
+    let tickets = ["kafka-4485", "kafka-14112", "kip-1226", "kafka-3026"];
+    assert!(names.take(4).eq(tickets), "{list}");
+    assert!(list.lines().all(|it| it.chars().count() <= 100), "{list}");
+}
+
+#[test]
+fn isr_shrinks_does_not_count_removals_by_the_controller() {
+    let got = lab_with(CRASH).run_line("isrlab replay s.toml --verbose");
+    let (table, zeros) = got.out.split_once("Always 0:").unwrap();
+    assert!(
+        table.contains("removals") && zeros.contains("IsrShrinks"),
+        "{}",
+        got.shown()
+    );
+}
+
+#[test]
+fn the_shown_seed_is_furthest_beyond_the_limit() {
+    let lab = lab_with(CRASH);
+    let got = lab.run_line("isrlab replay s.toml --seeds 8 --out o");
+    let rows = lab.rows("o/summary.csv").into_iter();
+    let longest = rows.max_by_key(|it| it["leaderless_ms_max"].parse::<f64>().unwrap() as u64);
+    let seed = &longest.unwrap()["seed"];
+    assert_ne!(seed, "1");
+    got.out_has(&format!("show seed {seed},"))
+        .out_has(&format!("with seed {seed} got"));
+}
+
+#[test]
+fn distant_incidents_stay_apart_and_name_the_link_fault() {
+    let lab = lab_with(
+        "fault = [{ name = 'f', kind = 'link-stall', broker = 1, at = '5s', for = '3s', every = '20s' }]",
+    );
+    let got = lab.run_line("isrlab replay s.toml --duration 500s --out o --verbose");
+    got.out_has("20 of 25 rows");
+    let rows = lab.rows("o/incidents.csv");
+    assert_eq!(rows.len(), 25);
+    assert_eq!(rows[0]["reasons"], "during fault f;leader cut off");
+}
+
+#[test]
+fn a_consumer_that_is_cut_off_has_an_incident() {
+    let lab = lab_with(
+        "consumer = [{ name = 'c' }]\n\
+         fault = [{ name = 'f', kind = 'partition', from = ['c'], at = '5s', for = '10s' }]",
+    );
+    lab.run_line("isrlab replay s.toml --out o").code(0);
+    let rows = lab.rows("o/incidents.csv");
+    assert_eq!(
+        rows[0]["reasons"],
+        "a consumer got no records;during fault f"
+    );
+}
+
+#[test]
+fn unprocessed_records_have_a_reason() {
+    let retention = "settings = { log.retention.check.interval.ms = 5000, log.retention.ms = 10000, log.roll.ms = 5000 }";
+    for (keys, reason) in [
+        (
+            "release.every = 1, release.times = 99",
+            "too many deliveries",
+        ),
+        (
+            "record.process.time = '1s', max.poll.records = 1",
+            "retention deleted",
+        ),
+    ] {
+        let lab = lab_with(&format!(
+            "{retention}\nshare-group = [{{ name = 'g', {keys} }}]"
+        ));
+        let got = lab.run_line("isrlab replay s.toml").out_has(reason);
+        assert!(!got.out.contains("keeps up"), "{}", got.shown());
+    }
+}
+
+#[test]
+fn a_part_of_a_name_gets_suggestions() {
+    let lab = Lab::new();
+    lab.write("zone.toml", "");
+    lab.run_line("isrlab replay zone")
+        .err_has("\"zone.toml\" or \"availability-zone-lost\"");
+    lab.run_line("isrlab sweep healthy --plot outage")
+        .err_has("did you mean unavailable_ms_max");
+}

@@ -1,0 +1,89 @@
+//! The cumulative distribution function (CDF) of produce latency, with a line for each profile.
+
+use isrlab_sim::history::LatencyDistribution;
+use itertools::Itertools;
+
+use super::model::{Figure, LINES, Panel, Row, Series, Span, steps};
+use super::scale::Scale;
+use crate::group::grouped;
+use crate::human::{count, counted, duration, listed, ms};
+use crate::run_log::Details;
+
+/// Latencies up to this one share the left end of the axis, because a logarithmic axis has no 0.
+const FLOOR_NS: u64 = 10_000;
+
+/// Returns `None` if there is nothing to see, because every record was acknowledged in no time.
+pub(crate) fn figure(details: &Details) -> Option<Figure> {
+    let runs = details.runs.iter().map(|run| {
+        let latencies = &run.summary.history.latency_distribution;
+        (latencies, run.spec.profile.name())
+    });
+    let groups = grouped(runs.filter(|(latencies, _)| latencies.records() > 0));
+    let all = groups.iter().flat_map(|(latencies, _)| latencies.steps());
+    let all_ns = all.map(|step| step.latency_ns).collect_vec();
+    if all_ns.iter().all(|&ns| ns == 0) && groups.iter().all(|(it, _)| it.failed + it.pending == 0)
+    {
+        return None;
+    }
+    let (start, end) = axis(&all_ns);
+    let lines = groups.iter().zip(LINES.into_iter().cycle());
+    let lines = lines.map(|((latencies, profiles), style)| {
+        let points = latencies.steps().map(|step| {
+            let x = libm::log10(step.latency_ns as f64).max(start);
+            (x, Some(step.cumulative_fraction))
+        });
+        let points = std::iter::once((start, Some(0.0))).chain(points);
+        Series::line(profiles.join(", "), style, steps(points, end))
+    });
+    let row = Row {
+        height: 180.0,
+        includes: (0.0, 1.0),
+        ..Row::new("records acknowledged within this time", Scale::Share, lines)
+    };
+    Some(Figure {
+        name: "latency".into(),
+        title: "distribution of produce latency, all producers together".into(),
+        x: Scale::LogNanos,
+        x_title: "time from sending a record to its acknowledgement (logarithmic)".into(),
+        x_range: (start, end),
+        panels: vec![Panel {
+            rows: vec![row],
+            ..Panel::default()
+        }],
+        caption: Vec::from_iter(
+            groups
+                .iter()
+                .map(|(it, profiles)| describe_end(it, profiles)),
+        ),
+        ..Figure::default()
+    })
+}
+
+/// Returns the exponents of the powers of ten below the shortest latency and above the longest.
+fn axis(latencies_ns: &[u64]) -> Span {
+    let extremes = latencies_ns.iter().copied().minmax().into_option();
+    // Without any acknowledgement, the axis lies around a second.
+    let (shortest, longest) = extremes.unwrap_or((1_000_000_000, 1_000_000_000));
+    // The margin keeps the first step off the y axis.
+    let first = (shortest / 10 * 9).max(FLOOR_NS).ilog10();
+    let last = longest.max(FLOOR_NS).ilog10() + 1;
+    (first.into(), last.into())
+}
+
+/// Says where a line ends. A few slow or failed records are too few to see.
+fn describe_end(latencies: &LatencyDistribution, profiles: &[&str]) -> String {
+    let (profiles, records) = (listed(profiles), counted(latencies.records(), "record"));
+    match (
+        latencies.failed + latencies.pending,
+        latencies.steps().last(),
+    ) {
+        (0, Some(last)) => format!(
+            "Under {profiles}, the slowest of {records} took {}.",
+            duration(ms(last.latency_ns))
+        ),
+        (missing, _) => format!(
+            "Under {profiles}, {} of {records} got no acknowledgement, so the line ends below 100 %.",
+            count(missing)
+        ),
+    }
+}
