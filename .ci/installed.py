@@ -17,6 +17,7 @@ LOG_LINE = (
 # The arguments, the exit code, and a pattern in the output.
 COMMANDS = [
     ("list", 0, "kafka-4485"),
+    ("init", 0, "mine.toml"),
     ("show gc-pause", 0, r"\[\[fault\]\]"),
     ("schema", 0, "min.insync.replicas"),
     ("completions bash", 0, "complete -F"),
@@ -28,7 +29,7 @@ COMMANDS = [
     ("validate small.toml", 0, "small.toml"),
     ("replay small.toml", 1, "lost"),
     ("check timestamps --profile proposed-3026 --records 1", 0, "states"),
-    ("logs -", 0, "orders-2"),
+    ("logs --verbose -", 0, "orders-2"),
     # It must say what is missing. `.ci/full brokers` runs it with Java.
     ("reproduce forgotten-proposal --kafka 4.4.0", 2, "install a Java|Linux"),
 ]

@@ -27,6 +27,9 @@ pub(crate) struct LogsArgs {
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
+    /// Print all tables, and the errors and warnings
+    #[arg(long, short)]
+    verbose: bool,
 }
 
 pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
@@ -54,8 +57,10 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             folder.path().display()
         ));
     }
-    Ok(output::result(
-        &args.format.render(&document::logs(&logs)),
-        code,
-    ))
+    let document = document::logs(&logs);
+    let text = match args.format {
+        Format::Text if args.verbose => document.verbose_text(),
+        format => format.render(&document),
+    };
+    Ok(output::result(&text, code))
 }

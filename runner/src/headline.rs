@@ -92,7 +92,7 @@ pub static HEADLINES: &[Headline] = &[
     metric(ConsumerGapMsMax).above(ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6, "consumers got no records for up to {}"),
     metric(UnderMinIsrClockMs).above(0.0, "an ISR was below min.insync.replicas for {}"),
     metric(IsrFlaps).above(0.0, "replicas left the ISR and came back"),
-    metric(IsrStayedOut).above(0.0, "replicas left the ISR and stayed out"),
+    metric(IsrStayedOut).above(0.0, "replicas left the ISR and were out at the end"),
     metric(IsrLeftAtEnd).above(0.0, "replicas left the ISR at the end of the run"),
     metric(MirrorBacklogMax),
     metric(ShareBacklogMax),

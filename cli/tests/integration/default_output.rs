@@ -29,7 +29,7 @@ fn a_failure_has_one_table_and_a_next_command_that_shows_more() {
             .run_line(line)
             .code(1)
             .out_has("got leaderless_ms_max")
-            .out_has("left the ISR and stayed out")
+            .out_has("left the ISR and were out at the end")
             .out_has("guarantees were not tested");
         assert!(
             tables(&got) == 1 && !got.out.contains("recovers"),

@@ -25,7 +25,7 @@ fn control_codes_in_logs_are_escaped() {
         "escape.log",
         format!("[2026-03-01 00:01:00,000] WARN {CODES}{shrink}\n"),
     );
-    assert_escaped(&lab.run(&["logs", "escape.log"]));
+    assert_escaped(&lab.run(&["logs", "escape.log", "--verbose"]));
     assert_escaped(&lab.run(&["logs", &format!("missing{CODES}")]));
 }
 

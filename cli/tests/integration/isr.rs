@@ -154,7 +154,7 @@ at = "5s"
     ] {
         lab.write("s.toml", format!("{scenario}{fault}"));
         let got = lab.run_line("isrlab replay s.toml --no-files").code(0);
-        let is_reported = unwrapped(&got.out).contains("left the ISR and stayed out");
+        let is_reported = unwrapped(&got.out).contains("left the ISR and were out at the end");
         assert_eq!(is_reported, stays_out, "{}", got.shown());
     }
 }

@@ -13,7 +13,11 @@ fn logs_fill_the_tables_of_a_replay() {
         "[2026-12-27 06:13:11,048] INFO Fencing broker 2 because its session has timed out.",
     ];
     lab.write("server.log", cases.concat());
-    lab.run_line("isrlab logs server.log --out found").code(0);
+    let brief = lab.run_line("isrlab logs server.log --out found").code(0);
+    assert_eq!(brief.out.matches("\n─").count(), 1, "{}", brief.shown());
+    brief.out_has("Next, add --verbose");
+    lab.run_line("isrlab logs server.log --verbose")
+        .out_has("Truncations");
     lab.run_line("isrlab replay broker-killed --duration 30s --out simulated");
     for (table, columns, row) in [
         (

@@ -223,12 +223,33 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
     (10_000.0 / round_trip_ms).ln() / round_trip_ms * 1_000.0
 }
 
+/// The benchmark's sweep has longer round trips than the map, and a finer grid.
 #[test]
 #[ignore = "a large sweep: .ci/full searches"]
-fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
-    let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml");
-    let scenario = isrlab_scenarios::Scenario::parse(text, "flapping-map").unwrap();
-    let plan = Plan::replay(scenario, "flapping-map");
+fn removals_begin_between_half_of_the_formulas_rate_and_all_of_it() {
+    let text = include_str!("../../benches/workloads/map.toml");
+    let (plan, results) = sweep_of(text, "map");
+    let [intervals_ms, latencies_ms] =
+        [0, 1].map(|key| Vec::from_iter(plan.axes[key].values().iter().flat_map(|it| it.number())));
+    let old_rule = results
+        .cells
+        .iter()
+        .filter(|it| plan.profile(it.cell).name() == "pre-4485");
+    for (column, latency_ms) in latencies_ms.iter().enumerate() {
+        let cells = old_rule.clone().skip(column).step_by(latencies_ms.len());
+        let observed = cells
+            .zip(&intervals_ms)
+            .filter(|(cell, _)| cell.metric(isrlab_runner::Statistic::SHRUNK).mean() > Some(0.5))
+            .map(|(_, interval_ms)| 1_000.0 / interval_ms)
+            .fold(f64::INFINITY, f64::min);
+        let ratio = observed / first_removal_rate(2.0 * latency_ms);
+        assert!((0.5..=1.0).contains(&ratio), "{latency_ms} ms: {ratio}");
+    }
+}
+
+fn sweep_of(text: &str, name: &str) -> (Plan, Results) {
+    let scenario = isrlab_scenarios::Scenario::parse(text, name).unwrap();
+    let plan = Plan::replay(scenario, name);
     let plan = plan.into_sweep(&[""; 0], None).unwrap();
     let records = parallel(cores(), plan.runs(), |run| {
         let (cell, seed) = plan.run(run);
@@ -236,6 +257,14 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
     });
     let results = Results::of_sweep::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
     assert_eq!(results.outcome().exit_code() as u8, 0);
+    (plan, results)
+}
+
+#[test]
+#[ignore = "a large sweep: .ci/full searches"]
+fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
+    let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml");
+    let (plan, results) = sweep_of(text, "flapping-map");
     let details = Details::default();
     let mut figures = figure::figures(&results, &details).into_iter();
     let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();

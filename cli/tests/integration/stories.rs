@@ -228,7 +228,12 @@ fault = [
     let table = lab.read("a/incidents.csv");
     assert!(table.contains("leader stopped;unclean election"), "{table}");
     assert!(table.contains("another partition of its leader"), "{table}");
-    assert!(!table.contains("during fault"), "{table}");
+    // The cut link explains only the first incident.
+    assert!(
+        table.contains("during fault switch;waits for follower 2"),
+        "{table}"
+    );
+    assert_eq!(table.matches("during fault").count(), 1, "{table}");
 }
 
 #[test]

@@ -8,8 +8,8 @@ fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
     let lab = Lab::new();
     let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches";
     let got = lab.run_line(command).code(0).out_has("records were lost");
-    got.out_has("with loss in every combination")
-        .out_has("fetches");
+    assert_eq!(got.out.matches("with loss").count(), 4, "{}", got.shown());
+    got.out_has("fetches");
     let json = lab
         .run_line(&format!("{command} --format json"))
         .code(0)

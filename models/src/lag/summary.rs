@@ -174,7 +174,7 @@ fn recommendation<M: LagModel>(searches: &[Search<'_>]) -> Vec<String> {
     lines.extend(rises.map(|when| {
         format!("It can rise {when}, but only because more records are then left to process.")
     }));
-    lines.extend(wrong.map(|when| format!("It can be wrong {when}.")));
+    lines.extend(wrong.map(|when| format!("It can be wrong in each of these cases: {when}.")));
     lines
 }
 

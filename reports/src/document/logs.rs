@@ -8,7 +8,7 @@ use isrlab_kafka::logs::{
     self, Author, Counts, History, Logs, Message, NO_LEADER, Name, Period, Summary, Truncation,
     format_time,
 };
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 use serde_json::json;
 
 use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
@@ -20,6 +20,8 @@ const ROWS_MAX: usize = 10;
 /// The number of rows in a table of the HTML page.
 const PAGE_ROWS_MAX: usize = 1_000;
 const UNKNOWN: &str = "unknown";
+const NEXT: &str =
+    "Next, add --verbose for all tables and warnings, or --out DIR for a report with a timeline.";
 
 /// Builds the document for the terminal and for JSON.
 pub fn logs(logs: &Logs) -> Document {
@@ -84,17 +86,24 @@ impl<'a> View<'a> {
                 .map(|version| format!("Kafka {version}")),
         );
         let messages = Block::items(input.messages.iter().map(|message| self.message(message)));
-        let sections = [
-            self.by_leader(),
+        let sections = non_empty([
+            self.elections(),
             self.by_follower(),
+            self.by_leader(),
             self.together(),
             self.repeated(),
-            self.elections(),
             self.truncations(),
             self.brokers(),
             self.last_state(),
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
-        ];
+        ]);
+        let mut sections = sections.into_iter();
+        let next = (sections.len() > 1).then(|| Block::brief(Block::text(NEXT)));
+        let sections = chain!(
+            sections.next(),
+            sections.map(Section::verbose),
+            [Section::new("", "", next)]
+        );
         let brokers = (history.brokers.iter())
             .map(|change| json!({ "time_ms": change.time_ms, "broker": change.broker, "change": change.kind.name() }));
         Document {
@@ -227,7 +236,7 @@ impl<'a> View<'a> {
             offline.count(),
             "partition",
             "partitions",
-            "had no leader at some time.",
+            "had no leader at some time. A leader can fail long before a broker logs the change.",
         );
         add(
             counts.proposed as usize,
@@ -404,7 +413,7 @@ impl<'a> View<'a> {
 
     fn elections(&self) -> Section {
         self.table(
-            ("elections", "Leader changes"),
+            ("elections", "Leader changes, unclean ones first"),
             &self.summary.elections,
             |table| {
                 table

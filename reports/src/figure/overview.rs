@@ -33,7 +33,8 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     }
     let interval = length(details.runs[0].summary.history.overview.interval);
     figure.style_by_name(&STYLES);
-    let terms = "A record is offered when the application passes it to a producer. It waits until it is acknowledged and committed.";
+    let terms = "A record is offered when the application passes it to a producer. It waits until it is acknowledged and committed. \
+        A failed leader stays elected until the controller notices.";
     figure
         .caption
         .insert(0, format!("{terms} Each value covers {interval}."));

@@ -10,7 +10,8 @@ use itertools::Itertools;
 
 use super::chart::heat;
 use super::model::{
-    ALL, ColourBar, Data, Figure, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series, Span, extent,
+    ALL, ColourBar, Data, Figure, INK, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series, Span,
+    extent,
 };
 use super::scale::Scale;
 use crate::grid::{Estimate, Grid, Quantity, Region};
@@ -373,7 +374,7 @@ impl<'a> MetricPlot<'a> {
         let limits = || self.bounds().filter(|&it| it <= 4.0 * self.range.1);
         // So would the wide intervals of a few seeds.
         let cap = limits().fold(2.0 * self.range.1, f64::max);
-        let limits = limits().map(|it| Series::new("expected limit", RED, Data::Limit(it)));
+        let limits = limits().map(|it| Series::new("expected limit", INK, Data::Limit(it)));
         // The axis reaches the next round value.
         let (step, _) = self.scale().step(self.scale_range(), 6.0);
         Row {

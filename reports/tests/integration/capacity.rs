@@ -218,7 +218,14 @@ fn an_overload_is_named_with_both_rates() {
         "the disk of broker",
     ];
     assert_has(&text("4MB/s"), &parts);
-    assert!(!text("4MB/s").contains("was full"));
+    // A disk is saturated. Only the producer's buffer is full.
+    let words = Vec::from_iter(text("4MB/s").split_whitespace()).join(" ");
+    assert!(
+        !words
+            .replace("buffer.memory was full", "")
+            .contains("was full"),
+        "{words}"
+    );
     assert!(!text("500kB/s").contains("keep up"));
 }
 
@@ -298,7 +305,14 @@ fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
         "client.library = 'librdkafka'\nsend.buffer.bytes = 50000",
     );
     let text = report.document.verbose_text();
-    assert_eq!(text.matches("while the socket").count(), 1, "{text}");
+    let incidents = text.lines().filter(|it| it.starts_with("from "));
+    assert_eq!(
+        incidents
+            .filter(|it| it.contains("while the socket"))
+            .count(),
+        1,
+        "{text}"
+    );
     assert_has(&text, &["librdkafka's"]);
 }
 

@@ -207,7 +207,7 @@ fn duplicated_and_skipped_records_are_warnings() {
     for (text, part) in [
         (
             include_str!("../../../scenarios/tests/cases/lag/mirror-crash.toml"),
-            "! Mirroring duplicated",
+            "! The mirror copied some records twice: 300",
         ),
         (
             include_str!("../../../scenarios/tests/cases/lag/delete-ignored-mirror.toml"),

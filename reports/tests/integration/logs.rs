@@ -65,7 +65,7 @@ fn facts(logs: &Logs) -> String {
 /// Ignores the layout of the text.
 #[track_caller]
 fn assert_shows(logs: &Logs, parts: &[&str]) {
-    let text = document::logs(logs).text();
+    let text = document::logs(logs).verbose_text();
     let words = text.split_whitespace().join(" ");
     for part in parts {
         assert!(words.contains(part), "no `{part}` in\n{text}");
@@ -293,7 +293,7 @@ fn a_missing_line_gives_an_implied_change() {
     let logs = read_lines(&[SHRINKS, UPDATED, SHRINKS, &format!("{UPDATED}0")]);
     assert_eq!(facts(&logs), "-3 +3 -3");
     assert_shows(&logs, &["1 change is only implied", "Repeated removals"]);
-    assert!(!document::logs(&logs).text().contains("slowest"));
+    assert!(!document::logs(&logs).verbose_text().contains("slowest"));
 }
 
 #[test]
@@ -407,7 +407,7 @@ fn lines_without_times_are_counted_but_not_timed() {
     let logs = read(&flaps.repeat(2));
     assert_eq!(facts(&logs), "-2 +2 -2 +2:Written");
     assert_shows(&logs, &["4 lines with events have no date and time"]);
-    assert!(!document::logs(&logs).text().contains("together"));
+    assert!(!document::logs(&logs).verbose_text().contains("together"));
 }
 
 #[test]

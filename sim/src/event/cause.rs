@@ -67,8 +67,8 @@ impl Cause {
             ),
             Cause::AcksOne => (
                 "acks=1",
-                "The producer waited only for the leader. That broker was replaced before its successor fetched the \
-                 records, or acknowledged them before it learned that it had been replaced.",
+                "The producer waited only for the leader. That broker acknowledged records that the next leader \
+                 never received.",
             ),
             Cause::UncleanElection => (
                 "unclean-election",
@@ -84,8 +84,8 @@ impl Cause {
             ),
             Cause::MovingLogEnd => (
                 "KAFKA-4485",
-                "Each fetch read all records, but new ones arrived before the next fetch. Only a fetch that starts at \
-                 the log end counts as caught up (0.9.0 to 0.10.1).",
+                "Each fetch read all records, but new ones arrived before the next fetch. In Kafka 0.9.0 to 0.10.1, a \
+                 follower is caught up only if its fetch finds nothing new.",
             ),
             Cause::JoinedEarly => (
                 "KAFKA-7128",

@@ -332,7 +332,12 @@ pub(crate) fn tally(results: &Results) -> Option<String> {
         let failing = cells().filter(|it| it.outcome >= Outcome::Failed).count();
         return (failing > 0).then(|| clause(failing, "fail"));
     }
-    (passing < all || checked == all).then(|| clause(passing, "pass"))
+    let only = if (1..all).contains(&passing) {
+        "only "
+    } else {
+        ""
+    };
+    (passing < all || checked == all).then(|| format!("{only}{}", clause(passing, "pass")))
 }
 
 /// Says how often the runs of a passing cell can still fail; `None` unless a cell passes.

@@ -220,15 +220,17 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
     let first = groups.next()?;
     let CheckTotal { outcome, check, .. } = first[0];
     let others = groups.filter(|group| group[0].outcome == *outcome).count();
-    let remarks = [
-        // The clause about a loss has its own causes.
-        (!check.cause.is_empty() && !has_loss(&harms)).then(|| format!("cause: {}", check.cause)),
-        (others > 0).then(|| format!("and {}", counted(others, "more problem"))),
-    ];
-    let others = in_brackets("", remarks.into_iter().flatten());
+    let others = match others {
+        0 => String::new(),
+        1 => ". There is 1 more problem".to_owned(),
+        many => format!(". There are {many} more problems"),
+    };
+    // The clause about a loss has its own causes.
+    let cause = (!check.cause.is_empty() && !has_loss(&harms)).then_some(&check.cause);
+    let cause = in_brackets("cause: ", cause.into_iter());
     let cells = cells_of(results, first);
     Some(format!(
-        "{}{}{others}",
+        "{}{}{cause}{others}",
         wording::explained_clause(check),
         under(results, &cells)
     ))

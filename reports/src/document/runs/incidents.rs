@@ -30,7 +30,7 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
         .filter(|(.., it)| it.impact.unavailable_ns > 0)
         .max_by_key(|(.., it)| it.impact.unavailable_ns)?;
     let mut text = format!(
-        "a partition has an outage while its writes wait for more than {}. The longest was in {}",
+        "a partition has an outage while its writes wait for more than {}. The longest outage was in partition {}",
         human::length(run.spec.outage_threshold),
         episode.partition
     );
@@ -72,7 +72,7 @@ fn clause(reason: &Reason, incident: &Incident) -> String {
             };
             format!("the leader waited for its follower on broker {id}{state}")
         }
-        Reason::Timeout(setting) => format!("the wait ended when {setting} expired"),
+        Reason::Timeout(setting) => format!("the producer waited until {setting} expired"),
         Reason::BufferFull => "the producer's buffer.memory was full".into(),
         Reason::UncleanElection => "a replica from outside the ISR was elected".into(),
         Reason::Unknown | Reason::EventLimit => "not all reasons are known".into(),

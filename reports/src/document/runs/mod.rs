@@ -17,7 +17,6 @@ mod timestamps;
 
 use isrlab_runner::folder::{Folder, REPORT_FILE};
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Outcome, Plan, Results, Statistic, VERSION};
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -90,19 +89,7 @@ fn suggest(document: &mut Document, next: Option<Block>) {
 }
 
 fn after_replay(results: &Results) -> Option<Block> {
-    let (plan, latest) = (&results.plan, Profile::latest(None, None));
-    let compares_old_profiles = plan.profiles.len() > 1 && !plan.profiles.contains(&latest);
-    if compares_old_profiles && checks::has_true_summary(results) {
-        let plan = Plan {
-            profiles: vec![latest],
-            ..plan.clone()
-        };
-        return Some(Block::next(
-            "try the latest Kafka",
-            &plan.short_replay_command(),
-        ));
-    }
-    let command = format!("{} --verbose", plan.short_replay_command());
+    let command = format!("{} --verbose", results.plan.short_replay_command());
     results
         .is_complete()
         .then(|| Block::brief(Block::next("see the details", &command)))
