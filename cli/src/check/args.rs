@@ -123,7 +123,7 @@ impl<T> ModelArgs<T> {
                     .timeout
                     .map(|it| Duration::from_nanos(it.as_nanos())),
                 max_memory: options.max_memory,
-                interrupt: None,
+                ..Limits::default()
             },
             properties: options.properties.clone(),
             gate: options.gate.to_gate(),

@@ -43,10 +43,20 @@ pub(super) struct Instrumented<M: Describe> {
     pub max_states: u64,
     /// The indexes of the properties for which [`Describe::MAX_STATES_IF_VIOLATED`] applies.
     pub decisive: Vec<usize>,
+    /// The indexes of [`Limits::until_violated`](crate::Limits::until_violated); `None` if they cannot stop the search.
+    pub wanted: Option<Vec<usize>>,
     pub counters: Arc<Counters>,
 }
 
 impl<M: Describe> Instrumented<M> {
+    /// Whether each of the `wanted` properties has a violation.
+    pub(super) fn has_found_wanted(&self) -> bool {
+        let is_violated = |&index: &usize| self.counters.violated[index].load(Relaxed) > 0;
+        self.wanted
+            .as_ref()
+            .is_some_and(|it| it.iter().all(is_violated))
+    }
+
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
     fn visit(&self, state: &M::State) -> bool {
         let counters = &*self.counters;
@@ -54,6 +64,7 @@ impl<M: Describe> Instrumented<M> {
         let states = counters.states.load(Relaxed);
         let is_violated = |&index: &usize| counters.violated[index].load(Relaxed) > 0;
         if states >= self.max_states
+            || self.has_found_wanted()
             || (states >= M::MAX_STATES_IF_VIOLATED && self.decisive.iter().any(is_violated))
         {
             counters.stop.store(true, Relaxed);

@@ -21,9 +21,14 @@ pub struct Limits {
     pub max_memory: Option<u64>,
     /// The search stops when another thread or a signal handler sets this flag.
     pub interrupt: Option<Arc<AtomicBool>>,
+    /// The search stops once it has a counterexample to each of these properties. An empty list never stops it.
+    pub until_violated: Vec<String>,
 }
 
 impl Limits {
+    /// The time between two calls of [`Limits::reached`] in a search. Each call reads several files.
+    pub const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
     /// Returns these limits with the time that is left of a timeout that began at `started`.
     pub fn remaining(&self, started: Instant) -> Self {
         Limits {
@@ -32,7 +37,7 @@ impl Limits {
         }
     }
 
-    /// Returns the limit that a search has reached, other than `max_states`.
+    /// Returns the limit that a search has reached, other than `max_states` and `until_violated`.
     pub fn reached(&self, started: Instant) -> Option<StopReason> {
         if self
             .interrupt
@@ -72,6 +77,9 @@ pub enum StopReason {
     /// The flag of [`Limits::interrupt`] was set.
     #[strum(to_string = "an interrupt")]
     Interrupt,
+    /// Each property of [`Limits::until_violated`] has a counterexample.
+    #[strum(to_string = "the violations that it looked for")]
+    Found,
 }
 
 impl StopReason {
@@ -82,6 +90,7 @@ impl StopReason {
             Self::Timeout => "timeout",
             Self::Memory => "memory",
             Self::Interrupt => "interrupt",
+            Self::Found => "found",
         }
     }
 }

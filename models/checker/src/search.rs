@@ -13,9 +13,6 @@ use crate::report::Report;
 use crate::trace::PathStep;
 use crate::{Describe, PropertyKind, counterexample};
 
-/// Interval between checks of the limits, and between progress reports.
-const TICK: Duration = Duration::from_millis(25);
-
 /// Receives the number of distinct states visited so far, on the thread that started the search.
 pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
 
@@ -32,12 +29,15 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
     let counters = Arc::new(Counters::default());
     let properties = model.property_info();
     let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
+    let index_of = |name: &String| properties.iter().position(|it| it.name == name);
+    let wanted: Option<Vec<usize>> = limits.until_violated.iter().map(index_of).collect();
     let instrumented = Instrumented {
         model: model.clone(),
         max_states: limits.max_states.unwrap_or(u64::MAX),
         decisive: (0..properties.len())
             .filter(|&it| !has_limit && properties[it].kind == PropertyKind::Guarantee)
             .collect(),
+        wanted: wanted.filter(|it| !it.is_empty()),
         counters: Arc::clone(&counters),
     };
     let mut checker = instrumented.checker().spawn_bfs();
@@ -47,7 +47,12 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
         progress(counters.states.load(Relaxed));
     });
     progress(counters.states.load(Relaxed));
-    let stopped = stopped.or(counters.stop.load(Relaxed).then_some(StopReason::MaxStates));
+    let reason = if checker.model().has_found_wanted() {
+        StopReason::Found
+    } else {
+        stopped.unwrap_or(StopReason::MaxStates)
+    };
+    let stopped = counters.stop.load(Relaxed).then_some(reason);
     let mut report = Report::new(model, &counters, stopped);
     report.depth = u32::try_from(checker.max_depth()).ok();
     // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
@@ -69,12 +74,12 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
     report
 }
 
-/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` every [`TICK`].
+/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` every [`Limits::POLL_INTERVAL`].
 fn join_with_ticks(handles: Vec<JoinHandle<()>>, tick: &mut dyn FnMut()) {
     let mut last_tick = Instant::now();
     while !handles.iter().all(JoinHandle::is_finished) {
         std::thread::sleep(Duration::from_millis(1));
-        if last_tick.elapsed() >= TICK {
+        if last_tick.elapsed() >= Limits::POLL_INTERVAL {
             tick();
             last_tick = Instant::now();
         }

@@ -1,18 +1,21 @@
 //! The limits and the progress that all phases of one search share.
 
+use std::cell::Cell;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use isrlab_checker::{Describe, Limits, Report, StopReason, check};
 
-/// The number of steps between two checks of the time and memory limits.
+/// The number of steps between two readings of the clock.
 const POLL_EVERY: usize = 4_096;
 
 /// The limits of one search, and the time that it has used.
 pub struct Budget<'a> {
     limits: Limits,
     started: Instant,
+    /// The earliest time at which the limits are checked again.
+    next_poll: Cell<Instant>,
     /// Receives the largest number of states that a phase has visited.
     visited: Option<&'a AtomicU64>,
 }
@@ -28,16 +31,19 @@ impl<'a> Budget<'a> {
         Budget {
             limits: limits.clone(),
             started: Instant::now(),
+            next_poll: Cell::new(Instant::now()),
             visited,
         }
     }
 
-    /// Checks the limits in step 0 of a loop, and now and then after it.
+    /// Checks the limits in step 0 of the first loop, and then about every [`Limits::POLL_INTERVAL`].
     pub(crate) fn poll(&self, step: usize) -> Result<(), StopReason> {
-        if !step.is_multiple_of(POLL_EVERY) {
+        if !step.is_multiple_of(POLL_EVERY) || Instant::now() < self.next_poll.get() {
             return Ok(());
         }
-        self.limits.reached(self.started).map_or(Ok(()), Err)
+        self.limits.reached(self.started).map_or(Ok(()), Err)?;
+        self.next_poll.set(Instant::now() + Limits::POLL_INTERVAL);
+        Ok(())
     }
 
     /// As [`Budget::poll`], for a loop that has found this many `states`.

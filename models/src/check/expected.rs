@@ -68,6 +68,15 @@ pub(crate) fn rows<T: DeserializeOwned>(table: &str) -> Vec<T> {
     rows.try_collect().expect("invalid row in models/expected")
 }
 
+/// Returns the properties that the table lists as violated in exactly this model.
+pub(super) fn violated_in(table: &[ExpectedResult], model: &str) -> Vec<String> {
+    table
+        .iter()
+        .filter(|row| row.model == model && row.verdict == Verdict::Violated)
+        .map(|row| row.property.clone())
+        .collect()
+}
+
 /// Whether the table has a violation of the property in a model with the same profile, and with no kind of fault
 /// that `model` lacks. Their sizes may differ.
 pub(super) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {

@@ -157,7 +157,7 @@ impl Check {
                     properties.map(|info| info.name).unique().collect(),
                     rows.map(|row| row.property.as_str()),
                 )?;
-                results.add(&spaces, search.run(&spaces));
+                results.add(&spaces, search.run(&spaces, &table));
                 results.sentences = summary::sentences(&results);
             }
         }
@@ -194,6 +194,8 @@ pub(crate) struct StateSpace {
     pub(crate) condition: Option<String>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
     pub(crate) when: String,
+    /// Whether the search stops once it has found all its violations in `models/expected`. Without any, it is complete.
+    pub(crate) stops_at_documented: bool,
     pub(crate) replay: Arc<Replay>,
 }
 
@@ -209,6 +211,7 @@ impl StateSpace {
             held_to: None,
             condition: None,
             when: String::new(),
+            stops_at_documented: false,
             replay: Arc::new(|_| Err(ReplayError::Unsupported(NO_REPLAY))),
         }
     }

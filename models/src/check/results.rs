@@ -9,7 +9,7 @@ use std::convert::identity;
 use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
-use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
+use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, StopReason, Verdict};
 use isrlab_runner::{Check, CheckKind, CheckTotal, Gate, Status};
 use itertools::Itertools;
 use serde::Serialize;
@@ -325,8 +325,7 @@ impl Results {
                 ..CheckTotal::new(check, strict)
             }
         });
-        let stopped = self.reports.iter().find_map(|report| report.stopped);
-        let stopped = stopped.map(|reason| {
+        let stopped = self.reached_limit().map(|reason| {
             Check::new(
                 CheckKind::Completion,
                 "all searches are complete",
@@ -348,6 +347,12 @@ impl Results {
                     .map(|check| CheckTotal::new(check, strict)),
             )
             .collect()
+    }
+
+    /// Returns the first limit that stopped a search before it had its answer. The check is then incomplete.
+    pub fn reached_limit(&self) -> Option<StopReason> {
+        let mut reasons = self.reports.iter().filter_map(|report| report.stopped);
+        reasons.find(|&reason| reason != StopReason::Found)
     }
 
     /// Returns a check for each required property and each profile under which no search has decided it.

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use isrlab_checker::{Limits, Report, StopReason, free_memory, release_memory};
 use itertools::Itertools;
 
+use super::expected::{ExpectedResult, violated_in};
 use super::{Request, StateSpace};
 
 /// The free bytes that each parallel search needs. Its threads reserve address space for their heaps.
@@ -42,11 +43,17 @@ impl<'a> Search<'a> {
     }
 
     /// Searches the models in parallel, with one thread each.
-    pub(crate) fn run(&mut self, spaces: &[StateSpace]) -> Vec<Report> {
+    pub(crate) fn run(&mut self, spaces: &[StateSpace], table: &[ExpectedResult]) -> Vec<Report> {
+        // A property that the user names must be decided in every search.
+        let may_stop = self.request.properties.is_empty() && self.request.gate.require.is_empty();
         let search = |space: &StateSpace, limits: &Limits, states: &AtomicU64| {
+            let mut limits = limits.clone();
+            if may_stop && space.stops_at_documented {
+                limits.until_violated = violated_in(table, &space.checker.title);
+            }
             space
                 .checker
-                .run(limits, &mut |visited| states.store(visited, Relaxed))
+                .run(&limits, &mut |visited| states.store(visited, Relaxed))
         };
         self.in_parallel(spaces, search, |report| Some(report))
     }

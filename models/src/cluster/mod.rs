@@ -26,7 +26,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use isrlab_checker::Verdict;
+use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
@@ -45,6 +45,9 @@ const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.e
 const ELECTIONS: &str = "The controller fences (excludes) a broker whose heartbeats stop. It elects leaders from the ISR, or else \
     from the ELR (eligible leader replicas): former ISR members that should still have all committed records.";
 
+const STOPPED_AT_BUG: &str = "A search stops once it has shown its known bug, so its other properties are not decided. \
+    --all or --search NAME completes it.";
+
 const ALLOWED_LOSS: &str =
     "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
@@ -58,7 +61,11 @@ pub(crate) static CHECK: Check = Check {
             || SEARCHES.iter().map(|it| it.name).collect(),
             "Take the profile and limits of this default search; repeatable. Other options change them",
         ),
-        Parameter::flag("all", "Add the large searches to the default ones").keeps_survey(),
+        Parameter::flag(
+            "all",
+            "Add the large searches, and do not stop any at its known bug",
+        )
+        .keeps_survey(),
         Parameter::names(
             "profile",
             || Profile::all().map(|it| it.base_name()).collect(),
@@ -194,6 +201,7 @@ fn state_space(
     let replayed = model.clone();
     Ok(StateSpace {
         subject,
+        stops_at_documented: given.is_survey() && !given.is_given("all"),
         replay: Arc::new(move |trace| replayed.scenario(trace)),
         ..StateSpace::new(search, model)
     })
@@ -226,6 +234,13 @@ fn summarize(results: &mut Results) {
                 controls.len()
             ),
         ];
+        if results
+            .reports
+            .iter()
+            .any(|it| it.stopped == Some(StopReason::Found))
+        {
+            results.summary.push(STOPPED_AT_BUG.to_owned());
+        }
         let cells = results.matrix.iter().unique_by(|it| &it.profile);
         let entries = cells
             .map(|it| (it.profile.clone(), results.report(it).bound.clone()))

@@ -8,6 +8,9 @@
 //! answers questions about liveness, such as how long a follower can stay outside the ISR. stateright's `eventually`
 //! cannot: it only checks acyclic paths, and can miss a violation where two paths join.
 
+use std::sync::{Arc, Mutex};
+
+use ahash::AHashMap;
 use isrlab_checker::{PropertyInfo, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
@@ -22,7 +25,12 @@ pub(super) struct IsrModel {
     /// The ISR rule, the lag time, and how the followers fetch.
     pub setting: Setting,
     pub monitors: Vec<Monitor>,
+    /// States that differ only in their premises have the same successors. If this is set, only the first of them has
+    /// actions. A breadth-first search then finds the same states and paths in fewer steps.
+    pub first_premises: Option<Arc<Mutex<FirstPremises>>>,
 }
+
+type FirstPremises = AHashMap<(State, [u16; properties::ALL.len()]), u32>;
 
 /// One property to check: the counter is at most `max` whenever its premise is true.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +68,13 @@ impl Model for IsrModel {
     }
 
     fn actions(&self, from: &MonitoredState, actions: &mut Vec<Action>) {
+        if let Some(first) = &self.first_premises {
+            let mut first = first.lock().expect("no holder panics");
+            let key = (from.state, from.values);
+            if *first.entry(key).or_insert(from.premises) != from.premises {
+                return;
+            }
+        }
         for_each_action(&self.setting, &from.state, |action| actions.push(action));
     }
 
@@ -108,5 +123,33 @@ impl IsrModel {
             }
         }
         PropertyResults { premises, violated }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use isrlab_sim::protocol::IsrProfile;
+
+    use super::*;
+    use crate::check::budget::Budget;
+
+    #[test]
+    fn expanding_only_the_first_premises_changes_no_result() {
+        let search = |first_premises| {
+            let monitor = |counter| Monitor {
+                counter,
+                max: 0,
+                exact: None,
+            };
+            Budget::unlimited().search(&IsrModel {
+                setting: Setting::of(IsrProfile::Pre4485),
+                monitors: properties::ALL.map(monitor).to_vec(),
+                first_premises,
+            })
+        };
+        let (all, first) = (search(None), search(Some(Arc::default())));
+        assert!(first.transitions < all.transitions);
+        assert_eq!(first.distinct_states, all.distinct_states);
+        assert_eq!(first.properties, all.properties);
     }
 }

@@ -13,6 +13,8 @@
 //!
 //! `custom/analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
 
+use std::hash::{Hash, Hasher};
+
 use isrlab_sim::protocol::membership::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
     FollowerState, FollowerTimers, LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs,
@@ -35,7 +37,7 @@ pub(super) const LEO: Offset = 1_000;
 
 /// The state of one follower. Offsets are distances below the leader's log end offset, and ages are
 /// in ticks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Follower {
     /// Its log end offset as the leader knows it; [`UNKNOWN`] before its first fetch.
     pub(crate) known_leo: u8,
@@ -54,6 +56,32 @@ pub struct Follower {
     pub(crate) timer_age: u8,
     /// Whether it must fetch at least once every [`Setting::gap`] ticks from now on.
     pub diligent: bool,
+}
+
+/// Each step of a search hashes a state. One number is faster than eight.
+impl Hash for Follower {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let Follower {
+            known_leo,
+            actual_leo,
+            leader_leo_at_fetch,
+            caught_up_age,
+            fetch_age,
+            isr_change_age,
+            timer_age,
+            diligent,
+        } = *self;
+        hasher.write_u64(u64::from_le_bytes([
+            known_leo,
+            actual_leo,
+            leader_leo_at_fetch,
+            caught_up_age,
+            fetch_age,
+            isr_change_age,
+            timer_age,
+            diligent.into(),
+        ]));
+    }
 }
 
 /// The state of a leader and its followers.

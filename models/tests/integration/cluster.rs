@@ -1,7 +1,7 @@
 //! `check cluster` finds each known defect, and nothing with its fix.
 
-use isrlab_checker::Verdict;
-use isrlab_models::check::{Comparison, Results, table};
+use isrlab_checker::{StopReason, Verdict};
+use isrlab_models::check::{Cell, Comparison, Results, table};
 use isrlab_sim::protocol::Profile;
 
 use crate::command::results;
@@ -88,6 +88,34 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
         .into_iter()
         .filter(|it| it.model.starts_with("cluster"));
     assert_eq!(rows.count(), results.matrix.len());
+}
+
+#[test]
+fn only_a_default_search_stops_at_its_known_bug() {
+    // The limit keeps the other searches short.
+    let search = |options| results(&format!("cluster --max-states 60 {options}"));
+    let says_so = |results: &Results| results.summary.concat().contains("are not decided");
+    let mut survey = search("");
+    let is_found = |it: &&Cell| survey.report(it).stopped == Some(StopReason::Found);
+    for cell in survey.matrix.iter().filter(is_found) {
+        assert!(cell.verdict >= Verdict::Inconclusive && !cell.fails);
+    }
+    assert!(says_so(&survey));
+    assert_eq!(survey.reached_limit(), Some(StopReason::MaxStates));
+    survey.reports.retain(|it| it.distinct_states < 60);
+    assert_eq!(survey.reached_limit(), None);
+    for options in [
+        "--all",
+        "--search kip-497-shrink-at-once",
+        "--property recovers",
+        "--require recovers",
+    ] {
+        let reports = search(options).reports;
+        assert!(
+            reports.iter().all(|it| it.distinct_states == 60),
+            "{options}"
+        );
+    }
 }
 
 #[test]

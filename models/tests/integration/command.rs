@@ -32,6 +32,7 @@ pub(crate) fn results(line: &str) -> Results {
         match name {
             "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
             "property" => request.properties.push(value().to_owned()),
+            "require" => request.gate.require.push(value().to_owned()),
             "quiet" => {}
             _ => panic!("{line}: unknown option {option}"),
         }

@@ -156,11 +156,8 @@ fn verdict(check: &Results, outcome: Outcome) -> Verdict {
         lines.extend(shortened(changed));
     }
     let stopped = check
-        .reports
-        .iter()
-        .find_map(|report| report.stopped.as_ref());
-    let stopped =
-        stopped.map(|reason| format!("Incomplete: a search was stopped ({}).", reason.name()));
+        .reached_limit()
+        .map(|reason| format!("Incomplete: a search was stopped ({}).", reason.name()));
     let untested = (!check.untested.is_empty() && stopped.is_none())
         .then(|| format!("Never tested: {}.", check.untested.join(", ")));
     let gaps = check.untested_requirements();
@@ -317,10 +314,12 @@ fn profile_table(check: &Results, profiles: &[&String]) -> Block {
 fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
     let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
     let states = counted(states, "state");
-    let size = if check.reports.iter().all(|it| it.is_complete()) && outcome != Outcome::Bug {
+    let size = if check.reached_limit().is_some() || outcome == Outcome::Bug {
+        format!("The search stopped early, after {states}.")
+    } else if check.reports.iter().all(|it| it.is_complete()) {
         format!("The search visited all {states}.")
     } else {
-        format!("The search stopped early, after {states}.")
+        format!("The searches visited {states}.")
     };
     let has_violation = check
         .matrix

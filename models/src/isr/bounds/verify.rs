@@ -1,6 +1,8 @@
 //! Confirms the graph analysis. One search by stateright must reach each finite bound, and exceed none. Each cycle is
 //! executed.
 
+use std::sync::Arc;
+
 use isrlab_checker::{PropertyReport, Report, Verdict, retrace};
 use itertools::Itertools;
 
@@ -51,6 +53,7 @@ pub fn verify(
     let model = IsrModel {
         setting: setting.clone(),
         monitors: monitors.collect(),
+        first_premises: Some(Arc::default()),
     };
     let report = budget.search(&model);
     if report

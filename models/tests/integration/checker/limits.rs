@@ -29,6 +29,32 @@ fn a_stopped_search_keeps_its_counterexamples() {
 }
 
 #[test]
+fn a_search_stops_once_all_wanted_properties_are_violated() {
+    let search = |names: &[&str]| {
+        let grid = Grid {
+            near: 3,
+            ..Grid::new(10)
+        };
+        let limits = Limits {
+            until_violated: names.iter().map(|&it| it.to_owned()).collect(),
+            ..Limits::default()
+        };
+        check(&grid, &limits, &mut |_| ())
+    };
+    // Six points have a sum below 3.
+    let report = search(&["near"]);
+    assert_eq!(
+        (report.stopped, report.distinct_states),
+        (Some(StopReason::Found), 7)
+    );
+    assert_eq!(report.properties[0].counterexample_states(), Some(4));
+    assert_eq!(report.properties[1].verdict, Verdict::Inconclusive);
+    for names in [&[][..], &["near", "true"], &["near", "unknown"]] {
+        assert!(search(names).is_complete(), "{names:?}");
+    }
+}
+
+#[test]
 fn an_interrupt_stops_a_search() {
     let limits = Limits {
         interrupt: Some(Arc::new(true.into())),
