@@ -12,16 +12,18 @@ use clap::Parser;
 use wait4::Wait4;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
-/// CPU seconds, wall seconds and peak memory in MB.
-type Cost = [f64; 3];
+/// CPU seconds, wall seconds, peak memory in MB, and the states of a model check that prints JSON.
+type Cost = [f64; 4];
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const COMMANDS: [&str; 8] = [
+const COMMANDS: [&str; 10] = [
     "replay production.toml",
     "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink",
     "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink --set fuzz.kinds=KINDS",
     "fuzz mine.toml --seeds 128 --no-shrink",
     "sweep map.toml",
+    "check isr --format json",
+    "check cluster SEARCHES --format json",
     "check mirror-lag",
     "check share-lag",
     "check timestamps",
@@ -30,7 +32,16 @@ const COMMANDS: [&str; 8] = [
 const KINDS: &str = "crash,partition,pause,shutdown,reassignment,hold,link-stall,controller-failover,\
     metadata-delay,disk-loss,cancel-reassignment,preferred-election,min-isr-change,power-loss,slow-disk,\
     slow-network,link-delay,link-loss,delete-records,offload-records,delete-checkpoints,fetcher-stall";
-const MORE_COMMANDS: [&str; 9] = [
+/// The default searches of `check cluster` in d4416493.
+const SEARCHES: &str = "removed-replica-elected removed-replica-elected-fixed cleared-elr cleared-elr-fixed \
+    stale-min-isr stale-min-isr-fixed forgotten-proposal forgotten-proposal-fixed \
+    stale-fetch-offset disk-loss-and-crash truncate-to-hw truncate-to-hw-fixed kip-101 \
+    kip-101-fixed early-join early-join-fixed kip-497-shrink-at-once kip-497-shrink-at-once-fixed \
+    last-replica last-replica-fixed no-unclean-check no-epoch-start-check \
+    no-epoch-start-check-fixed no-high-watermark-check no-high-watermark-check-fixed \
+    no-min-isr-guard no-min-isr-guard-fixed KAFKA-14139 kafka-4.4-fixed";
+const MORE_COMMANDS: [&str; 10] = [
+    "replay rolling.toml",
     "logs server.log",
     "replay many-partitions.toml",
     "replay broker-replaced.toml",
@@ -123,17 +134,22 @@ fn rows(options: &Options) -> Vec<(String, Work)> {
 fn wait(child: Child, start: Instant) -> Result<(Option<i32>, Cost)> {
     let wait4::ResUse { status, rusage } = child.wait4()?;
     let [cpu, wall] = [rusage.utime + rusage.stime, start.elapsed()].map(|it| it.as_secs_f64());
-    Ok((status.code(), [cpu, wall, rusage.maxrss as f64 / 1e6]))
+    Ok((status.code(), [cpu, wall, rusage.maxrss as f64 / 1e6, 0.0]))
 }
 
 /// Runs a command with its output in `log`. Fails unless it exits with one of `codes`.
 fn run(command: &mut Command, codes: &[i32], log: &Path) -> Result<Cost> {
     let (file, start) = (fs::File::create(log)?, Instant::now());
     let child = command.stdout(file.try_clone()?).stderr(file).spawn()?;
-    let (code, cost) = wait(child, start)?;
+    let (code, mut cost) = wait(child, start)?;
     if !code.is_some_and(|code| codes.contains(&code)) {
         eprintln!("{}", fs::read_to_string(log)?);
         return Err(format!("{command:?} exited with {code:?}").into());
+    }
+    for line in fs::read_to_string(log)?.lines() {
+        if let Some(states) = line.trim().strip_prefix("\"distinct_states\": ") {
+            cost[3] += states.trim_end_matches(',').parse::<f64>()?;
+        }
     }
     Ok(cost)
 }
@@ -208,24 +224,40 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
         }
     };
     let line = format!("{line} --threads {threads}").replace("KINDS", KINDS);
-    isrlab.args(line.split(' '));
+    let searches = format!("--search {}", SEARCHES.replace(' ', " --search "));
+    isrlab.args(line.replace("SEARCHES", &searches).split(' '));
+    if line.starts_with("fuzz mine.toml") {
+        // Some builds reduce the load of most runs by default.
+        run(Command::new(program).arg("schema"), &[0], &log)?;
+        if fs::read_to_string(&log)?.contains("\"thin\":") {
+            isrlab.args(["--set", "fuzz.thin=false"]);
+        }
+    }
     // A search exits with 1 if it finds a bug of Kafka.
-    let codes = [0, i32::from(line.starts_with("fuzz"))];
+    let codes = [
+        0,
+        i32::from(line.starts_with("fuzz") || line.contains("SEARCHES")),
+    ];
     run(&mut isrlab, &codes, &log)
 }
 
 /// `rounds` has the cost of each build, this one first.
 fn print_row(name: &str, rounds: &[Vec<Cost>]) {
     let medians = |build: usize| {
-        [0, 1, 2].map(|column| {
+        [0, 1, 2, 3].map(|column| {
             let mut values = Vec::from_iter(rounds.iter().map(|round| round[build][column]));
             values.sort_by(f64::total_cmp);
             values[values.len() / 2]
         })
     };
-    let [cpu, wall, memory] = medians(0);
-    print!("| {name} | {cpu:.2} | {wall:.2} | {memory:.0} |");
-    for [other, _, memory] in (1..rounds[0].len()).map(medians) {
+    let [cpu, wall, memory, states] = medians(0);
+    print!("| {name}");
+    if states > 0.0 {
+        print!(": {states} states");
+        (1..rounds[0].len()).for_each(|build| print!(", baseline {}", medians(build)[3]));
+    }
+    print!(" | {cpu:.2} | {wall:.2} | {memory:.0} |");
+    for [other, _, memory, _] in (1..rounds[0].len()).map(medians) {
         print!(" {other:.2} | {memory:.0} | {:.2} |", other / cpu);
     }
     println!();

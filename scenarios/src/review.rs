@@ -200,8 +200,10 @@ impl Scenario {
             .selected()
             .iter()
             .filter_map(|it| self.cluster_spec(it).ok());
-        if specs.flat_map(|spec| spec.producers).any(|it| it.scale > 1) {
-            notes.push("the load is coarse, so latencies and counts of lost and failed records are not exact; see load.scale".to_owned());
+        if let Some(factor @ 2..) = specs.map(|spec| spec.load_scale()).max() {
+            notes.push(format!(
+                "the load is coarse: up to {factor} sends become one; for an exact run, add --set load.scale=1"
+            ));
         }
         let has_period = file.settings.iter().any(|it| it.has("isr.check.period"));
         for rule in file

@@ -22,9 +22,7 @@ const ARRIVALS_MIN: u64 = 50;
 pub(super) fn apply(scale: Option<LoadScale>, spec: &mut ClusterSpec) {
     let wanted = match scale {
         Some(LoadScale::Factor(factor)) => factor,
-        Some(LoadScale::Auto) => automatic_factor(spec),
-        None if spec.has_shared_limits() => automatic_factor(spec),
-        None => 1,
+        Some(LoadScale::Auto) | None => automatic_factor(spec),
     };
     if wanted == 1 {
         return;

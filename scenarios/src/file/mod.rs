@@ -125,9 +125,8 @@ pub struct ScenarioFile {
     pub outage_threshold: Option<NonZeroDuration>,
     /// Merges up to this many arrivals into one, as a [coarse load](performance.md#coarse-load).
     ///
-    /// Bytes per second stay the same, but latencies are not exact. `auto` chooses a factor if the
-    /// run has more than 50 million arrivals. Default: `auto` if a card, disk or rack link has a
-    /// capacity, otherwise 1.
+    /// Bytes per second stay the same, but many checks are not tested. 1 keeps the load exact. `auto`
+    /// chooses a factor if the run has more than 50 million arrivals. Default: `"auto"`.
     #[serde(rename = "load.scale")]
     pub load_scale: Option<LoadScale>,
     /// With `random`, the seed decides when each [periodic timer](limits.md#timers) first fires. With

@@ -232,9 +232,8 @@ fn wide(top: &str, producer: &str) -> String {
 fn the_factor_of_a_coarse_load_respects_the_limits_of_the_producer() {
     let factor = |top: &str, producer| spec(&wide(top, producer)).producers[0].scale;
     let (long, fast) = ("duration = '3h'\nload.scale = 'auto'", "rate = '150MB/s'");
-    assert_eq!(factor("duration = '3h'", fast), 1);
-    let limited = "duration = '3h'\nmachine.network.bandwidth = '1GB/s'";
-    assert_eq!(factor(limited, fast), 524);
+    assert_eq!(factor("duration = '3h'", fast), 524);
+    assert_eq!(factor("duration = '3h'\nload.scale = 1", fast), 1);
     assert_eq!(factor("duration = '5m'\nload.scale = 'auto'", fast), 1);
     assert_eq!(factor("duration = '5m'\nload.scale = 100", fast), 95);
     assert_eq!(factor("duration = '5m'\nload.scale = 5000", fast), 1048);
@@ -291,8 +290,8 @@ fn a_coarse_load_keeps_the_time_to_recover_within_10_percent() {
 fn a_coarse_load_and_the_total_rate_of_clones_are_reported() {
     let scenario = |top| Scenario::parse(&wide(top, "count = 30, rate = '5MB/s'"), "s").unwrap();
     let notes = |scenario: Scenario| scenario.notes(&[]).concat();
-    assert_eq!(notes(scenario("duration = '3h'")), "");
-    assert!(notes(scenario("duration = '3h'\nload.scale = 'auto'")).contains("coarse"));
+    assert_eq!(notes(scenario("duration = '5m'")), "");
+    assert!(notes(scenario("duration = '3h'")).contains("coarse"));
     let rates = String::from_iter(scenario("duration = '3h'").file().clone_rates());
     assert!(
         rates.contains("5 MB/s, which is 150 MB/s in total"),

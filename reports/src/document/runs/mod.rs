@@ -51,6 +51,10 @@ const NAMED_MAX: usize = 3;
 /// The maximum number of rows in a table of details.
 const ROWS_MAX: usize = 20;
 
+/// The first remark of the verdict, if any run had a coarse load.
+pub const COARSE_REMARK: &str = "The load is coarse: several sends became one. Latencies, outages and counts are not exact. \
+    For an exact run, set load.scale=1.";
+
 /// Builds the document of `isrlab replay`. `details` are empty unless it is complete.
 pub fn replay(
     results: &Results,
@@ -284,12 +288,16 @@ fn arranged(
 /// Adds the list of files. `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
 fn document(
     results: &Results,
-    scope: String,
-    verdict: Verdict,
+    mut scope: String,
+    mut verdict: Verdict,
     mut sections: Vec<Section>,
     folder: Option<&Folder>,
 ) -> Document {
     let plan = &results.plan;
+    if results.coarse_load {
+        scope += ", coarse load";
+        verdict.remarks.insert(0, COARSE_REMARK.to_owned());
+    }
     sections.extend(folder.map(files));
     let findings = checks::findings(results)
         .into_iter()
@@ -481,26 +489,13 @@ fn caveats(results: &Results) -> impl Iterator<Item = Block> {
     let parts = results.not_validated.iter().join(", ");
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
     let cells = plan.corner_cells();
-    let scale = cells
-        .iter()
-        .flat_map(|cell| &cell.spec.producers)
-        .map(|producer| producer.scale)
-        .max();
-    let coarse = scale.filter(|&factor| factor > 1).map(|factor| {
-        format!(
-            "The load is coarse: up to {factor} arrivals of a producer were merged into one. Bytes per second and \
-             recovery times are close to those of an exact run. Latencies, numbers of requests, counts of lost \
-             and failed records, and whether producers keep up are not exact. \
-             For an exact run, add --set load.scale=1."
-        )
-    });
     let rates = cells
         .iter()
         .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
     let specs = cells.iter().take(plan.profiles.len()).map(|it| &it.spec);
-    chain!(missing, parts, rates, coarse, clients::differences(specs)).map(Block::Note)
+    chain!(missing, parts, rates, clients::differences(specs)).map(Block::Note)
 }
 
 fn same_bytes() -> String {
