@@ -39,7 +39,6 @@ pub(crate) fn save(
         let told = add_story(plan, example);
         let Example {
             finding,
-            seed,
             profile,
             text,
             ..
@@ -64,7 +63,11 @@ pub(crate) fn save(
         let text = told.unwrap_or_else(|_| text.clone());
         folder.write(
             &name,
-            format!("# isrlab fuzz drew this for seed {seed} under {profile}.\n{text}").as_bytes(),
+            format!(
+                "# isrlab fuzz drew this for {} under {profile}.\n{text}",
+                example.origin()
+            )
+            .as_bytes(),
         )?;
         example.files.push(name);
     }

@@ -6,7 +6,7 @@ use clap::Args;
 use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::Identity;
-use isrlab_runner::fuzz::{Fuzzer, random_cluster};
+use isrlab_runner::fuzz::{Fuzzer, heavy_load, random_cluster};
 use isrlab_runner::{Control, ExitCode, Progress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
@@ -24,7 +24,7 @@ use crate::{examples, interrupt};
     mut_arg("duration", |arg| arg.help("Virtual time in which faults start. A fault that repeats or waits for an event can start later [default: the scenario's]")),
 )]
 pub(crate) struct FuzzArgs {
-    /// Number of runs under each profile; the same number gives the same results
+    /// Number of random runs under each profile; the same number gives the same results
     #[arg(long, value_name = "N", conflicts_with = "budget", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
     /// Search for this much wall time, such as 30s or 5m. Minimising the examples takes extra time
@@ -66,6 +66,9 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let (run, plan, budget) = (&args.run, &fuzzer.plan, fuzzer.budget);
     print_notes(&plan.scenario, &[]);
     fuzzer.check(interrupt::control())?;
+    if let Some(advice) = heavy_load(plan) {
+        run.output.note(&format!("note: {advice}"));
+    }
     let mut folder = run.claim_folder(plan, fuzzer.command(), "-fuzz", budget.is_none())?;
     let mut results = with_progress(!run.output.quiet, |Control { stop, progress }| {
         let progress = &|it: &Progress| progress(&Progress { budget, ..*it });

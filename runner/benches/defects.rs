@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use isrlab_runner::fuzz::{
-    BATCH_SEEDS, CAMPAIGN_SEEDS, Corpus, Coverage, Generator, random_cluster,
+    BATCH_SEEDS, CAMPAIGN_SEEDS, Corpus, Coverage, Generator, random_cluster, shorten,
 };
 use isrlab_runner::shrink::{checks, shrink};
 use isrlab_runner::{CheckKind, Control, Finding, Plan, Sampling, cores, parallel, run};
@@ -128,10 +128,11 @@ fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option
                 corpus = next.clone();
             }
             let drawn = generator.scenario(first + index as u64, &corpus).ok()?;
-            let (cell, mut coverage) = (
+            let (mut cell, mut coverage) = (
                 Plan::replay(drawn, "").prepare(0).ok()?,
                 Coverage::default(),
             );
+            shorten(&mut cell, index as u64);
             let run = run(
                 &cell,
                 cell.scenario.seed(),

@@ -75,6 +75,8 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
+        // With a fix, the cluster can need more time to recover.
+        let duration = self.cluster.spec.duration;
         let (end, mut summary) = self.run_once(options, observer, keep_going)?;
         let end = self.check_writable(end, &mut summary, keep_going)?;
         if end != RunEnd::Finished {
@@ -85,6 +87,7 @@ impl Simulation {
             let fixed = ClusterSpec {
                 profile: profile.clone(),
                 invariants: Vec::new(),
+                duration,
                 ..spec.clone()
             };
             let keep_going = &mut |_| keep_going(spec.end_of_load());
@@ -156,7 +159,7 @@ impl Simulation {
         let Simulation {
             cluster, checker, ..
         } = self;
-        let (mut end, mut now) = cluster.run(options, &mut Tee::new(checker, observer), keep_going);
+        let (mut end, mut now) = cluster.run(options, checker, observer, keep_going);
         cluster.report_throttled(now, &mut Tee::new(checker, observer));
         let mut under_load = cluster.snapshot(now);
         for (partition, at) in PartitionIndex::enumerate(cluster.last_at_capacity(&under_load)) {

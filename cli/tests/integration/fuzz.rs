@@ -109,29 +109,98 @@ fn an_allowed_loss_fails_only_with_strict() {
 
 #[test]
 fn a_failure_that_needs_the_full_load_is_found() {
-    // A follower copies at most 50 kB/s, which is enough for a thin load.
+    // A follower copies at most 50 kB/s.
     let lab = lab_with(
         "record.bytes = 2000\n[settings]\nreplica.fetch.max.bytes = 20000\n[link.follower]\nlatency = '200ms'\n\
          [[expect]]\nthat = 'in sync'\nholds = 'isr_shrinks == 0'\n[fuzz]\nkinds = 'metadata-delay'\n",
     );
     let search =
         "isrlab fuzz c.toml --no-shrink --set producer.p.acks=1 --set producer.p.rate=100/s";
-    let got = lab
-        .run_line(&format!("{search} --seeds 40 --out f --junit j.xml"))
-        .code(1);
-    let checks = lab.read("f/checks.csv");
-    assert!(checks.contains(",thin runs,"), "{}", got.shown());
-    let junit = lab.read("j.xml");
-    assert!(
-        !junit.contains("thin runs") && !junit.contains("runs at full load"),
-        "{junit}"
-    );
-    assert!(!checks.contains("with a finding"), "{checks}");
+    lab.run_line(&format!("{search} --seeds 1 --out f"))
+        .code(1)
+        .out_has("fails in 2 runs");
     lab.run_line("isrlab replay f/expectation.found.toml")
         .code(1);
-    lab.run_line(&format!("{search} --seeds 3 --set fuzz.thin=false"))
-        .code(1)
-        .out_has("fuzz.thin is false");
+}
+
+#[test]
+fn a_failure_that_needs_the_full_load_and_a_fault_is_found() {
+    let lab = lab_with(
+        "record.bytes = 2000\n[settings]\nmin.insync.replicas = 2\n[fuzz]\nkinds = 'link-loss'\nfaults.max = 1\n\
+         [[expect]]\nthat = 'short waits'\nholds = 'produce_wait_ms_max <= 30s'\n",
+    );
+    let cluster = "c.toml --profile kafka-4.1 --duration 60s --set producer.p.rate=100/s";
+    lab.run_line(&format!(
+        "isrlab fuzz {cluster} --strict --no-files --seeds 512"
+    ))
+    .code(1)
+    .out_has("\"short waits\" fails");
+}
+
+#[test]
+fn every_search_finds_the_loss_of_the_only_copy() {
+    let lab = lab_with("");
+    let search =
+        "isrlab fuzz c.toml --profile kafka-4.1 --strict --no-files --seeds 1 --allow cleared-elr";
+    for seed in (1..20_000).step_by(1_000) {
+        lab.run_line(&format!("{search} --seed {seed}"))
+            .code(1)
+            .out_has("then destroy the leader's disk violates committed-is-kept");
+    }
+    lab.run_line(&format!("{search} --set min.insync.replicas=2"))
+        .code(0)
+        .out_has("then destroy the leader's disk survived");
+}
+
+#[test]
+fn classic_faults_stay_within_the_limits_of_the_search() {
+    let lab = lab_with("");
+    for (options, gap) in [
+        ("", "your settings cannot survive it; --strict tries it"),
+        (
+            "--strict --set fuzz.kinds=partition",
+            "fuzz.kinds lacks disk-loss",
+        ),
+        (
+            "--strict --set fuzz.faults.max=1",
+            "fuzz.faults.max is too low",
+        ),
+        (
+            "--strict --set fuzz.length.max=5s",
+            "fuzz.length.max is too short",
+        ),
+        ("--strict --duration 10s", "the duration is too short"),
+    ] {
+        let search = format!("isrlab fuzz c.toml --no-files --seeds 1 --format json {options}");
+        let result = &lab.run_line(&search).json()["search"]["classics"][5];
+        assert_eq!(
+            (result["runs"].as_u64(), result["gap"].as_str()),
+            (Some(0), Some(gap))
+        );
+    }
+}
+
+#[test]
+fn classic_faults_reach_each_topic_and_each_rack() {
+    let lab = Lab::new();
+    let text = "title = 't'\nduration = '30s'\nbrokers = 4\nracks = ['a', 'b']\ncompare = 'kafka-4.4'
+topic = [{ name = 'safe', replicas = [1, 2] }, { name = 'weak', replicas = [4, 2] }]
+producer = [{ name = 'p', topic = 'safe', rate = '2/s' }, { name = 'q', topic = 'weak', rate = '2/s', acks = 1 }]
+invariant = [{ name = 'led', condition = 'has_leader' }]";
+    lab.write("c.toml", text);
+    lab.run_line("isrlab fuzz c.toml --no-files --seeds 1")
+        .out_has("pause the leader survived")
+        .out_has("with a producer violates committed-is-kept")
+        .out_has("lose a rack violates led");
+}
+
+#[test]
+fn a_heavy_load_is_named() {
+    let lab = lab_with("[fuzz]\nkinds = 'link-delay'\nfaults.max = 1");
+    let search = "isrlab fuzz c.toml --no-files --seeds 1";
+    assert!(!lab.run_line(search).err.contains("slow"));
+    lab.run_line(&format!("{search} --set producer.p.rate=1000/s"))
+        .err_has("lower producer.p.rate");
 }
 
 #[test]

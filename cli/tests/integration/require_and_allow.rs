@@ -164,7 +164,7 @@ fn a_search_does_not_pass_a_required_property_that_was_false_in_one_run() {
         "m.toml",
         include_str!("../../../scenarios/tests/cases/lag/mirror-rise.toml"),
     );
-    let search = "fuzz m.toml --no-files --seeds 24 --set fuzz.thin=false --set fuzz.kinds=mirror-crash --allow all";
+    let search = "fuzz m.toml --no-files --seeds 24 --set fuzz.kinds=mirror-crash --allow all";
     for command in ["replay m.toml --no-files", search] {
         run_in(&lab, &format!("{command} --require monotone"))
             .code(3)

@@ -95,6 +95,7 @@ impl Shape {
             timer_phases: TimerPhases::Fixed,
             controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
             outage_threshold: isrlab_sim::history::OUTAGE_THRESHOLD,
+            ends_after_recovery: false,
             checks_properties: false,
             invariants: Vec::new(),
             lag: LagSpec::default(),

@@ -4,19 +4,18 @@
 //! campaigns can run on different machines. Its seeds form *batches*. All runs of a batch see the
 //! corpus as it was at the end of the previous batch, so results do not depend on threads.
 //!
-//! Most seeds of a user's cluster run [thin](super::thin), and at full load only if that could change the result.
+//! The first campaign of a profile begins with the classic fault sequences. They use up no seeds.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Instant;
 
-use isrlab_scenarios::file::Fuzz;
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::thin::thin;
+use super::generate::Sequence;
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
@@ -31,25 +30,13 @@ pub const BATCH_SEEDS: usize = 128;
 pub const CAMPAIGN_SEEDS: usize = 32_768;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
-/// One in this many seeds always runs at full load, beginning with the first.
-const AS_WRITTEN_ONE_IN: usize = 32;
+/// One in this many seeds runs for its whole duration, to reach late timers such as leader balancing.
+const WHOLE_ONE_IN: u64 = 32;
 
-/// The name of the check that counts the runs with the user's own load. Its evidence says why they cannot be thin.
-pub const AS_WRITTEN: &str = "runs at full load";
-/// The name of the check that counts the seeds that only ran thin.
-pub(super) const THIN: &str = "thin runs";
-/// The name of the checks that count the thin runs with a finding, confirmed or not. The cause is the finding.
-pub const THIN_FINDING: &str = "thin runs with a finding";
-/// The evidence of such a check, unless the finding is allowed.
-pub(super) const FAILS: &str = "it fails the search if it is confirmed";
-/// The name of the check that counts the thin runs that ended in an error. Its evidence is the first error.
-pub const THIN_REFUSED: &str = "thin runs that could not be simulated";
 /// The name of the check that counts the runs that were cut short. `recovers` judges them.
 pub const CUT_SHORT: &str = "runs that were cut short";
 /// The name of the check of a run that ended in an error.
 const REFUSED: &str = "a scenario could not be simulated";
-/// Begins the evidence of a bug of isrlab that only a thin run had.
-const IN_THIN_RUN: &str = "in a thin run: ";
 
 /// The name of the check of a run in which isrlab panicked. The cause is the place in the source code.
 pub const PANIC: &str = "panic";
@@ -90,6 +77,8 @@ pub struct Example {
     pub profile: String,
     /// The seed of the search. A mutated scenario has another seed for its simulation.
     pub seed: u64,
+    /// The name of its classic fault sequence; `None` if its faults are random.
+    pub classic: Option<String>,
     /// The scenario as it was drawn, in TOML.
     pub text: String,
     /// The files in which it was saved, the smallest scenario first.
@@ -108,6 +97,14 @@ fn examples_max(cause: &str) -> u64 {
 }
 
 impl Example {
+    /// Returns `seed 7`, or the quoted name of its classic fault sequence.
+    pub fn origin(&self) -> String {
+        match &self.classic {
+            Some(name) => format!("\"{name}\""),
+            None => format!("seed {}", self.seed),
+        }
+    }
+
     /// Keeps the lowest seeds of a finding.
     pub(super) fn add_to(self, examples: &mut Vec<Example>) {
         let (finding, mut count) = (self.finding.clone(), 0);
@@ -121,16 +118,38 @@ impl Example {
     }
 }
 
-/// The result of one simulation of a seed.
+/// The result of one classic fault sequence under one profile. Without findings and gaps, the cluster survived it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ClassicResult {
+    /// For example `kill the leader`.
+    pub name: String,
+    /// The name of the profile under which it ran.
+    pub profile: String,
+    /// It runs once for each different leader or rack; 0 if the search may not use it.
+    pub runs: u64,
+    /// What its runs violated, the most serious first. Allowed findings count too.
+    pub findings: Vec<Finding>,
+    /// Why a run is missing or inconclusive, as a clause.
+    pub gap: Option<String>,
+}
+
+/// Lets the load of a run end once the cluster has recovered, unless it must last.
+///
+/// `index` is the position of the run's seed in its search, from 0.
+pub fn shorten(cell: &mut Cell, index: u64) {
+    let mut expectations = cell.scenario.expectations().iter();
+    cell.spec.ends_after_recovery = !(index + 1).is_multiple_of(WHOLE_ONE_IN)
+        && !expectations.any(|it| it.needs_whole_duration());
+}
+
+/// The result of one simulation.
 #[derive(Default)]
 struct Attempt {
     checks: Vec<Check>,
     visits: Vec<Visit>,
-    /// The full scenario; `None` if it could not be drawn.
+    events: u64,
+    /// `None` if it could not be drawn.
     scenario: Option<Scenario>,
-    is_thin: bool,
-    /// Bugs of isrlab that only the thin run had. They get no example, because no file describes that run.
-    thin_bugs: Vec<Check>,
 }
 
 impl Attempt {
@@ -138,36 +157,17 @@ impl Attempt {
     fn new(
         draw: impl Fn() -> Result<Cell, LoadError>,
         simulate: impl Fn(&Cell) -> Result<Option<Simulated>, RunError>,
-        limits: &Fuzz,
-        wants_thin: bool,
+        index: u64,
     ) -> Option<Self> {
         let mut attempt = Attempt::default();
         let result = catch_panic(|| {
             let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
             attempt.scenario = Some(cell.scenario.clone());
-            let mut indexes = Vec::new();
-            match (limits.random_cluster != Some(true)).then(|| thin(&cell, limits)) {
-                Some(Ok(thin)) if wants_thin => {
-                    (cell, indexes) = thin;
-                    attempt.is_thin = true;
-                }
-                Some(thin) => attempt
-                    .checks
-                    .push(counter(AS_WRITTEN, &thin.err().unwrap_or_default())),
-                None => {}
-            }
-            let mut run = simulate(&cell)?;
-            for visit in run.iter_mut().flat_map(|(_, visits)| visits) {
-                visit.partition = *indexes.get(visit.partition).unwrap_or(&visit.partition);
-            }
-            Ok::<_, RunError>(run)
+            shorten(&mut cell, index);
+            simulate(&cell)
         });
         match result {
-            Ok(Ok(run)) => {
-                let (checks, visits) = run?;
-                attempt.checks.extend(checks);
-                attempt.visits = visits;
-            }
+            Ok(Ok(run)) => (attempt.checks, attempt.visits, attempt.events) = run?,
             Ok(Err(reason)) => attempt.checks.push(Check::not_tested(
                 CheckKind::Premise,
                 REFUSED,
@@ -180,17 +180,25 @@ impl Attempt {
         }
         Some(attempt)
     }
-}
 
-/// Returns a check that only counts runs.
-fn counter(name: &str, evidence: &str) -> Check {
-    Check::new(CheckKind::Premise, name, Status::Held, evidence)
+    /// Returns why the absence of findings would not show that the cluster survived.
+    fn gap(&self) -> Option<String> {
+        self.checks.iter().find_map(|check| {
+            if is_counter(check) {
+                return Some(check.evidence.clone());
+            }
+            let is_needed = check.outcome(true) == Outcome::Incomplete
+                || check.kind == CheckKind::Probe
+                || check.name == Property::AcknowledgedIsKept.name();
+            (check.status == Status::NotTested && is_needed)
+                .then(|| format!("{} ({})", check.name, check.evidence))
+        })
+    }
 }
 
 /// Whether a check only counts the runs of a search, and so tests nothing.
 pub fn is_counter(check: &Check) -> bool {
-    check.kind == CheckKind::Premise
-        && [AS_WRITTEN, CUT_SHORT, THIN, THIN_FINDING, THIN_REFUSED].contains(&check.name.as_str())
+    check.kind == CheckKind::Premise && check.name == CUT_SHORT
 }
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
@@ -198,6 +206,8 @@ pub fn is_counter(check: &Check) -> bool {
 pub struct Campaign {
     pub(super) runs: usize,
     pub(super) runs_failed: u64,
+    pub(super) events: u64,
+    pub(super) classics: Vec<ClassicResult>,
     pub(super) checks: Vec<CheckTotal>,
     pub(super) examples: Vec<Example>,
     /// The saved form of the corpus: the index of each run that improved it, and its visits.
@@ -254,133 +264,77 @@ impl Campaign {
         let generator = generator(plan, number);
         self.update_corpus(&generator, first_seed)
             .map_err(|error| RunError::refused(describe(&error)))?;
-        let limits = plan.scenario.file().fuzz.clone().unwrap_or_default();
-        let attempt = |campaign: &Self, index: usize, wants_thin: bool| {
-            let draw = || {
-                let scenario = generator.scenario(first_seed + index as u64, &campaign.corpus)?;
-                Cell::new(number, scenario, plan.profile(number))
-            };
-            let simulate = |cell: &Cell| simulate(campaign, plan, cell, control);
-            Attempt::new(draw, simulate, &limits, wants_thin)
+        let attempt = |campaign: &Self, draw: Draw<'_>, index: u64| {
+            let draw = || Cell::new(number, draw()?, plan.profile(number));
+            Attempt::new(draw, |cell| simulate(campaign, plan, cell, control), index)
         };
+        if first_seed == plan.seeds.first && self.classics.is_empty() {
+            let sequences = (generator.classics(first_seed))
+                .map_err(|error| RunError::refused(describe(&error)))?;
+            let scenarios = Vec::from_iter(sequences.iter().flat_map(|it| &it.scenarios));
+            let runs = parallel(plan.threads, scenarios.len(), |index| {
+                Ok(attempt(self, &|| Ok(scenarios[index].clone()), 0))
+            })?;
+            if runs.len() < scenarios.len() {
+                return Ok(());
+            }
+            self.add_classics(sequences, runs, plan, number);
+        }
         let count = runs.len().min((self.batches + 1) * BATCH_SEEDS) - self.runs;
         let runs = parallel(plan.threads, count, |offset| {
             if control.is_stopped() || (offset > 0 && Instant::now() >= deadline) {
                 return Ok(None);
             }
-            let index = self.runs + offset;
-            let wants_thin = !index.is_multiple_of(AS_WRITTEN_ONE_IN);
-            Ok(attempt(self, index, wants_thin))
+            let index = (self.runs + offset) as u64;
+            let draw = || generator.scenario(first_seed + index, &self.corpus);
+            Ok(attempt(self, &draw, index))
         })?;
-        let mut runs = runs.into_iter();
-        let mut repeats = BTreeMap::new();
-        while let Some(mut run) = runs.next() {
-            let needs_repeat = self.needs_repeat(&run);
-            if needs_repeat && !repeats.contains_key(&self.runs) {
-                // The other threads work ahead. Their results count only if they are still needed in their turn.
-                let rest = (self.runs..).zip([&run].into_iter().chain(runs.as_slice()));
-                let needed = rest.filter(|(_, run)| self.needs_repeat(run));
-                let next = Vec::from_iter(needed.map(|it| it.0).take(plan.threads.max(1)));
-                let done = parallel(plan.threads, next.len(), |it| {
-                    Ok(attempt(self, next[it], false))
-                })?;
-                repeats.extend(next.into_iter().zip(done));
+        for mut run in runs {
+            let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
+            self.runs_failed += u64::from(run.checks.iter().any(fails));
+            if !run.visits.is_empty() {
+                self.discoveries
+                    .push((self.runs, std::mem::take(&mut run.visits)));
             }
-            let repeat = repeats.remove(&self.runs).filter(|_| needs_repeat);
-            if needs_repeat && repeat.is_none() {
-                // The repetition was interrupted.
-                break;
-            }
-            if run.is_thin {
-                self.replace_thin_checks(&mut run, repeat, plan.strict);
-            }
-            self.add(run, plan, number, first_seed + self.runs as u64);
+            self.add(run, plan, number, first_seed + self.runs as u64, None);
+            self.runs += 1;
         }
         Ok(())
     }
 
-    /// Gives a thin run the checks of its `repeat` at full load, if it has one, and counts its own results.
-    fn replace_thin_checks(&self, run: &mut Attempt, repeat: Option<Attempt>, strict: bool) {
-        let thin = std::mem::take(&mut run.checks);
-        let mut failures = thin.clone();
-        failures.retain(|check| check.outcome(strict) >= Outcome::Failed);
-        let findings = Finding::all_in(&thin);
-        let failing = Finding::all_in(&failures);
-        if let Some(repeat) = repeat {
-            run.checks = repeat.checks;
-            if let Some(refusal) = thin.iter().find(|it| it.name == REFUSED) {
-                run.checks.push(counter(THIN_REFUSED, &refusal.evidence));
-            }
-            // A bug of isrlab needs no confirmation.
-            for mut check in failures {
-                if check.kind == CheckKind::SelfCheck
-                    && run.checks.iter().all(|it| it.key() != check.key())
-                {
-                    check.evidence.insert_str(0, IN_THIN_RUN);
-                    run.thin_bugs.push(check);
-                }
-            }
-        } else {
-            run.checks = Vec::from_iter(thin.into_iter().filter_map(|it| self.of_thin_run(it)));
-            run.checks.push(counter(THIN, ""));
-        }
-        for finding in findings {
-            let evidence = if failing.contains(&finding) {
-                FAILS
-            } else {
-                ""
-            };
-            run.checks.push(Check {
-                cause: finding.to_string(),
-                ..counter(THIN_FINDING, evidence)
+    /// `runs` has one entry for each scenario of the `sequences`, in order.
+    fn add_classics(
+        &mut self,
+        sequences: Vec<Sequence>,
+        mut runs: Vec<Attempt>,
+        plan: &Plan,
+        cell: usize,
+    ) {
+        for sequence in sequences {
+            let runs = Vec::from_iter(runs.drain(..sequence.scenarios.len()));
+            let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
+            self.classics.push(ClassicResult {
+                name: sequence.name.clone(),
+                profile: plan.profile(cell).name().to_owned(),
+                runs: runs.len() as u64,
+                findings: findings.sorted().dedup().collect(),
+                gap: sequence.obstacle.or(runs.iter().find_map(Attempt::gap)),
             });
+            for run in runs {
+                self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
+            }
         }
     }
 
-    /// Returns what remains of a check of a seed that only ran thin.
-    fn of_thin_run(&self, check: Check) -> Option<Check> {
-        match check.kind {
-            CheckKind::Probe => Some(check),
-            CheckKind::Guarantee if self.checks.iter().all(|it| it.check.name != check.name) => {
-                let reason = "no run at full load reached it";
-                Some(Check::not_tested(check.kind, check.name, reason))
-            }
-            _ => None,
-        }
-    }
-
-    /// Whether a thin run shows something that can change the result, and that no run at full load has shown.
-    fn needs_repeat(&self, run: &Attempt) -> bool {
-        let is_new = |check: &Check| {
-            let must_be_tested = check.kind.is_users()
-                || check.is_required()
-                || [Property::Recovers, Property::AcknowledgedIsKept]
-                    .map(Property::name)
-                    .contains(&&*check.name);
-            let known = self.checks.iter().find(|it| it.check.key() == check.key());
-            let known = known.filter(|it| !it.check.evidence.starts_with(IN_THIN_RUN));
-            match check.status {
-                // It could not be simulated.
-                Status::NotTested if !check.is_required_but_false() => {
-                    check.kind == CheckKind::Premise
-                }
-                Status::Held if !must_be_tested => false,
-                _ => known.is_none_or(|it| {
-                    (it.check.rank(), it.runs) < (check.rank(), examples_max(&check.cause))
-                }),
-            }
-        };
-        run.is_thin && run.checks.iter().any(is_new)
-    }
-
-    /// Counts the next run.
-    fn add(&mut self, mut run: Attempt, plan: &Plan, cell: usize, seed: u64) {
+    /// Adds the checks and the examples of a run.
+    fn add(&mut self, run: Attempt, plan: &Plan, cell: usize, seed: u64, classic: Option<&String>) {
         let findings = Finding::all_in(&run.checks).into_iter();
         for (finding, scenario) in findings.zip(run.scenario.iter().cycle()) {
             let example = Example {
                 finding,
                 profile: plan.profile(cell).name().to_owned(),
                 seed,
+                classic: classic.cloned(),
                 text: String::new(),
                 files: Vec::new(),
                 story: Vec::new(),
@@ -393,16 +347,10 @@ impl Campaign {
                 kept.text = scenario.source_text().to_owned();
             }
         }
-        run.checks.append(&mut run.thin_bugs);
-        let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
-        self.runs_failed += u64::from(run.checks.iter().any(fails));
+        self.events += run.events;
         for check in run.checks {
             CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
         }
-        if !run.visits.is_empty() {
-            self.discoveries.push((self.runs, run.visits));
-        }
-        self.runs += 1;
     }
 
     /// Adds the discoveries of all complete batches. It draws their scenarios again, so it also restores a saved corpus.
@@ -425,7 +373,7 @@ impl Campaign {
         Ok(())
     }
 
-    /// Returns the checks and the discoveries of one scenario; `None` after an interrupt.
+    /// Returns the checks, the discoveries and the number of events of one scenario; `None` after an interrupt.
     fn simulate(
         &self,
         plan: &Plan,
@@ -455,12 +403,17 @@ impl Campaign {
                     checks.push(check);
                 }
             }
-            (checks, self.corpus.discoveries(&coverage))
+            (
+                checks,
+                self.corpus.discoveries(&coverage),
+                run.summary.events,
+            )
         }))
     }
 }
 
-type Simulated = (Vec<Check>, Vec<Visit>);
+type Draw<'a> = &'a dyn Fn() -> Result<Scenario, LoadError>;
+type Simulated = (Vec<Check>, Vec<Visit>, u64);
 /// [`Campaign::simulate`], or its replacement in a test.
 type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Simulated>, RunError>;
 
@@ -469,7 +422,8 @@ fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> 
     match check.kind {
         CheckKind::Harm | CheckKind::Start => return None,
         CheckKind::Settling => {
-            return (check.status != Status::Held).then(|| counter(CUT_SHORT, ""));
+            return (check.status != Status::Held)
+                .then(|| Check::new(CheckKind::Premise, CUT_SHORT, Status::Held, check.evidence));
         }
         CheckKind::Fault => {
             let fault = drawn
@@ -497,8 +451,6 @@ fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> 
 mod tests {
     use std::time::Duration;
 
-    use isrlab_sim::properties::Property;
-
     use super::*;
     use crate::fuzz::Fuzzer;
     use crate::{Results, Seeds};
@@ -509,15 +461,11 @@ producer = [{ name = 'p', rate = '1/s' }]
 fuzz.kinds = ['crash', 'pause']";
 
     fn search(simulate: Simulate) -> Results {
-        search_in(TEXT, simulate)
-    }
-
-    fn search_in(text: &str, simulate: Simulate) -> Results {
         let plan = Plan {
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
             strict: true,
-            ..Plan::replay(Scenario::parse(text, "t").unwrap(), "t")
+            ..Plan::replay(Scenario::parse(TEXT, "t").unwrap(), "t")
         };
         let control = Control::default();
         let mut campaign = Campaign::default();
@@ -553,100 +501,13 @@ fuzz.kinds = ['crash', 'pause']";
     }
 
     #[test]
-    fn only_runs_as_written_decide() {
-        // Seed 5 runs at full load, and 6 to 9 begin thin.
-        let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
-            let is_thin = cell.spec.producers[0].arrivals.rate() < 50.0;
-            let name = match (cell.scenario.seed(), is_thin) {
-                (5, false) => "full load",
-                (6, true) => "thin load",
-                (7.., _) => "any load",
-                _ => return Ok(Some(Default::default())),
-            };
-            let check = Check::new(CheckKind::Invariant, name, Status::Violated, "");
-            Ok(Some((vec![check], Vec::new())))
-        });
-        assert!(!has(&results, "thin load"));
-        assert_eq!(results.cells[0].runs_failed, 2);
-        let search = results.search.unwrap();
-        assert_eq!((search.runs_as_written, search.runs_thin), (3, 2));
-        let examples = search
-            .examples
-            .iter()
-            .map(|it| (&*it.finding.property, it.seed));
-        assert_eq!(
-            Vec::from_iter(examples),
-            [("any load", 7), ("full load", 5)]
-        );
-    }
-
-    #[test]
-    fn a_failure_of_thin_runs_alone_is_no_pass() {
-        fn is_thin(cell: &Cell) -> bool {
-            cell.spec.producers[0].arrivals.rate() < 50.0
-        }
-        let search = |simulate| search_in(&TEXT.replace("1/s", "50/s"), simulate);
-        let violates: Simulate = |campaign, plan, cell, control| {
-            let (mut checks, visits) = campaign.simulate(plan, cell, control)?.unwrap();
-            let check = Check::new(CheckKind::Invariant, "i", Status::Violated, "");
-            checks.extend(is_thin(cell).then_some(check));
-            Ok(Some((checks, visits)))
-        };
-        let panics: Simulate = |campaign, plan, cell, control| {
-            assert!(!is_thin(cell), "as planned");
-            campaign.simulate(plan, cell, control)
-        };
-        let without_strict = |results: Results| {
-            results
-                .checks
-                .iter()
-                .map(|it| it.check.outcome(false))
-                .max()
-        };
-        assert_eq!(without_strict(search(violates)), Some(Outcome::Incomplete));
-        assert!(search(Campaign::simulate).outcome() < Outcome::Incomplete);
-        let results = search(panics);
-        assert_eq!(results.outcome(), Outcome::Bug);
-        assert_eq!(results.cells[0].runs_failed, 4);
-    }
-
-    #[test]
-    fn a_thin_run_that_cannot_be_simulated_is_reported() {
-        let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
-            if cell.spec.producers[0].arrivals.rate() < 50.0 {
-                return Err(RunError::refused("as planned"));
-            }
-            Ok(Some(Default::default()))
-        });
-        let total = results
-            .checks
-            .iter()
-            .find(|it| it.check.name == THIN_REFUSED)
-            .unwrap();
-        assert_eq!((total.runs, &*total.check.evidence), (4, "as planned"));
-        assert!(!has(&results, REFUSED));
-        assert_eq!(results.search.unwrap().runs_as_written, 5);
-    }
-
-    #[test]
-    fn a_guarantee_of_thin_runs_alone_is_listed_as_not_tested() {
-        let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
-            let check = Check::new(CheckKind::Guarantee, "g", Status::Held, "");
-            let checks = (cell.scenario.seed() == 6).then_some(check);
-            Ok(Some((Vec::from_iter(checks), Vec::new())))
-        });
-        let total = results.checks.iter().find(|it| it.check.name == "g");
-        assert_eq!(total.unwrap().check.status, Status::NotTested);
-    }
-
-    #[test]
     fn a_search_says_if_no_run_tested_recovery() {
         let gap = "no run tested recovery";
         assert!(!has(&search(Campaign::simulate), gap));
         let results = search(|campaign, plan, cell, control| {
-            let (mut checks, visits) = campaign.simulate(plan, cell, control)?.unwrap();
+            let (mut checks, visits, events) = campaign.simulate(plan, cell, control)?.unwrap();
             checks.retain(|check| check.name != Property::Recovers.name());
-            Ok(Some((checks, visits)))
+            Ok(Some((checks, visits, events)))
         });
         assert!(has(&results, gap));
         assert_eq!(results.outcome(), Outcome::Incomplete);

@@ -7,30 +7,69 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::summary::Load;
 use itertools::Itertools;
 use serde::Serialize;
 
 use super::campaign::{
-    BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, Example, FAILS, THIN, THIN_FINDING, check, generator,
+    BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example, check, generator,
 };
 use crate::folder::CommandKind;
 use crate::parts::SAVE_INTERVAL;
 use crate::plan::RUNS_MAX;
 use crate::{
-    CellResult, Check, CheckKind, CheckTotal, Control, Finding, Finished, Parts, Plan, Results,
-    RunError, Status, options,
+    CellResult, Check, CheckKind, CheckTotal, Control, Finished, Parts, Plan, Results, RunError,
+    Status, options,
 };
 
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
                                  with `fault(…)`, `at`, `violates` or expected events";
 
+/// A search is slow if its producers send this often per second, together.
+const HEAVY_RATE: f64 = 1_000.0;
+
+/// Says that the scenario's load makes a search slow, and which setting to lower; `None` for a light load.
+pub fn heavy_load(plan: &Plan) -> Option<String> {
+    let file = plan.scenario.file();
+    if file
+        .fuzz
+        .as_ref()
+        .is_some_and(|it| it.random_cluster == Some(true))
+    {
+        return None;
+    }
+    let producers = plan.scenario.cluster_spec(plan.profile(0)).ok()?.producers;
+    let mut rates = vec![0.0; file.producers.len()];
+    for producer in producers {
+        // The copies of a table with `count` have its name and a number.
+        let tables = file.producers.iter().zip(&mut rates);
+        let tables = tables.filter(|(it, _)| producer.name.starts_with(&it.name));
+        if let Some((_, rate)) = tables.max_by_key(|(it, _)| it.name.len()) {
+            *rate += producer.arrivals.rate();
+        }
+    }
+    let busiest = &file.producers[rates.iter().position_max_by(|a, b| a.total_cmp(b))?];
+    let key = if busiest.rate.is_some() {
+        "rate"
+    } else {
+        "arrivals"
+    };
+    (rates.iter().sum::<f64>() >= HEAVY_RATE).then(|| {
+        format!(
+            "the load makes this search slow. To try more seeds in the same time, lower producer.{}.{key}. \
+             That can hide failures that need the load.",
+            busiest.name
+        )
+    })
+}
+
 /// The results that only a search has.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Search {
-    /// The number of runs with the full load and all partitions. Only these decide properties and expectations.
-    pub runs_as_written: u64,
-    /// The number of the other runs.
-    pub runs_thin: u64,
+    /// The classic fault sequences of each profile. Their runs come on top of the plan's.
+    pub classics: Vec<ClassicResult>,
+    /// The number of simulated events, without the repetitions that confirm causes.
+    pub events: u64,
     /// The number of different combinations of conditions that runs reached.
     pub states: usize,
     /// The name of each [`Condition`] that was false in all runs.
@@ -157,6 +196,7 @@ impl Fuzzer {
         let plan = &self.plan;
         let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
         let (mut examples, mut states) = (Vec::new(), BTreeSet::new());
+        let (mut classics, mut events) = (Vec::new(), 0);
         for campaign in campaigns {
             let (number, campaign) = campaign?;
             let (cell, totals) = &mut cells[number];
@@ -164,6 +204,8 @@ impl Fuzzer {
             cell.runs += campaign.runs as u64;
             cell.runs_failed += campaign.runs_failed;
             states.extend(campaign.states().map(AbstractState));
+            classics.extend(campaign.classics);
+            events += campaign.events;
             campaign
                 .checks
                 .into_iter()
@@ -189,13 +231,9 @@ impl Fuzzer {
         let never_reached = Condition::ALL
             .iter()
             .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
-        let thin = results
-            .of_kind(CheckKind::Premise)
-            .filter(|it| it.check.name == THIN);
-        let runs_thin = thin.map(|it| it.runs).sum();
         results.search = Some(Search {
-            runs_as_written: results.runs_finished - runs_thin,
-            runs_thin,
+            classics,
+            events,
             states: states.len(),
             conditions_never_reached: never_reached.map(|condition| condition.name()).collect(),
             examples,
@@ -214,7 +252,12 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             .map(|total| &total.check)
             .filter(|check| check.status > Status::NotTested)
     };
-    let lacks = |property: Property| !tested().any(|check| check.name == property.name());
+    // A coarse load has its own check.
+    let lacks = |property: Property| {
+        let checks = totals.iter().map(|total| &total.check);
+        let coarse = checks.filter(|check| check.evidence == Load::NOT_TESTED);
+        !tested().chain(coarse).any(|it| it.name == property.name())
+    };
     let gap = |kind, name: &str, reason| Check::not_tested(kind, name, reason);
     let mut gaps = Vec::from_iter(
         generator(plan, cell)
@@ -243,15 +286,5 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
         gaps.push(gap(CheckKind::Premise, "no run tested recovery", ""));
     }
     gaps.extend(plan.gate.untested(totals.iter().map(|total| &total.check)));
-    let confirmed = Vec::from_iter(tested().filter_map(Finding::of).map(|it| it.to_string()));
-    if tested()
-        .any(|it| it.name == THIN_FINDING && it.evidence == FAILS && !confirmed.contains(&it.cause))
-    {
-        gaps.push(gap(
-            CheckKind::Completion,
-            "a failure of thin runs was not confirmed",
-            "try more seeds, or --set fuzz.thin=false",
-        ));
-    }
     gaps
 }

@@ -4,6 +4,7 @@
 
 mod common;
 mod determinism;
+mod early_end;
 mod generator;
 mod history;
 mod invariants;

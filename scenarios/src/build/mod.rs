@@ -190,6 +190,7 @@ impl Blueprint {
             faults: self.faults.clone(),
             lag: self.lag.clone(),
             invariants: self.invariants_under(&profile),
+            ends_after_recovery: false,
             checks_properties: self
                 .file
                 .expectations

@@ -6,8 +6,8 @@
 use isrlab_sim::history::Outages;
 use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
-use isrlab_sim::summary::RunSummary;
 use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricValue, Reading};
+use isrlab_sim::summary::{Load, RunSummary};
 use itertools::Itertools;
 
 use super::margin::{Margin, margins};
@@ -61,7 +61,8 @@ impl Condition<RunQuantity> {
 
     /// Whether the run proves it.
     pub(crate) fn is_certain(&self, summary: &RunSummary) -> bool {
-        truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
+        truth(&self.expression, summary, widened(proven)) == Interval::TRUE
+            && !self.is_too_fine(summary)
     }
 
     /// Returns a metric that still rose after the load, if the condition holds only because it was read before.
@@ -116,9 +117,14 @@ impl Condition<RunQuantity> {
     pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
         let metrics = self.metrics();
         let values = metrics.iter().map(|it| describe(it, summary)).join(", ");
-        if self.is_false(summary) {
-            let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
+        let fails = |part: &_| truth(part, summary, widened(counted)) == Interval::FALSE;
+        if fails(&self.expression) {
             failure(&values, self.failed_clause(fails))
+        } else if summary.exercised.load != Load::Exact && !self.is_certain(summary) {
+            (
+                Status::NotTested,
+                format!("{values}, but {}", Load::NOT_TESTED),
+            )
         } else if self.is_too_fine(summary) {
             (
                 Status::NotTested,
@@ -190,6 +196,13 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
     }
 }
 
+/// Adds the error of a coarse load to the results of `read`.
+fn widened(
+    read: fn(&Metric, &RunSummary) -> Interval,
+) -> impl Fn(&Metric, &RunSummary) -> Interval {
+    move |metric, summary| metric.if_coarse.widen(read(metric, summary), summary)
+}
+
 /// Like [`counted`], with any rise after the load.
 fn eventual(metric: &Metric, summary: &RunSummary) -> Interval {
     let so_far = counted(metric, summary);
@@ -250,6 +263,20 @@ pub(super) fn limits(condition: &Expression<RunQuantity>, id: MetricId) -> (f64,
         (Less | AtMost, false) | (Greater | AtLeast, true) => (open.0, high),
         _ => (low, open.1),
     }
+}
+
+/// Whether each operand of `&&` is an upper limit on a maximum, or requires a metric to be 0.
+pub(super) fn limits_only_extremes(condition: &Expression<RunQuantity>) -> bool {
+    if let Expression::Binary(Operator::And, operands) = condition {
+        return operands.iter().all(limits_only_extremes);
+    }
+    condition.quantities().all(|quantity| {
+        quantity.metric().is_some_and(|metric| {
+            let (low, high) = limits(condition, metric.id);
+            let is_maximum = metric.over_seeds == metric::OverSeeds::Max;
+            low <= 0.0 && (high == 0.0 || is_maximum && high.is_finite())
+        })
+    })
 }
 
 fn describe(metric: &Metric, summary: &RunSummary) -> String {

@@ -14,7 +14,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Operator};
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
-use isrlab_sim::summary::{ReadAt, RunSummary};
+use isrlab_sim::summary::{Load, ReadAt, RunSummary};
 pub use margin::Margin;
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
@@ -177,6 +177,16 @@ impl Expectation {
         given.any(|it| it.metric().is_none()) || describes_course
     }
 
+    /// Whether the time after a cluster's recovery can decide it, as for a total, a rate or a percentile.
+    ///
+    /// It cannot if the expectation only limits maximums, or says that something never happens.
+    pub fn needs_whole_duration(&self) -> bool {
+        let Check::Metrics { condition, .. } = &self.check else {
+            return true;
+        };
+        self.is_conditional() || !metrics::limits_only_extremes(&condition.expression)
+    }
+
     /// Whether `given` reads a metric. Only then can it excuse a failure.
     pub fn is_conditional(&self) -> bool {
         self.given
@@ -255,6 +265,9 @@ impl Expectation {
             self.is_conditional() && self.given.as_ref().is_some_and(|it| it.is_false(summary));
         let (status, evidence) =
             match (self.compare(summary, observer), self.unmet_premise(summary)) {
+                ((status, _), _) if self.is_distorted(status, summary) => {
+                    (Status::NotTested, Load::NOT_TESTED.to_owned())
+                }
                 (_, Some(premise)) if is_excused => never_happened(premise),
                 ((Status::Held, _), Some(premise)) => never_happened(premise),
                 (result, _) => result,
@@ -271,6 +284,23 @@ impl Expectation {
                 _ => Vec::new(),
             },
         }
+    }
+
+    /// Whether a coarse load makes the result of [`Self::compare`] meaningless.
+    fn is_distorted(&self, status: Status, summary: &RunSummary) -> bool {
+        if summary.exercised.load == Load::Exact {
+            return false;
+        }
+        let is_kept = match self.check {
+            // Each metric has its own error.
+            Check::Metrics { .. } => true,
+            Check::Violates(..) => status == Status::Held,
+            _ => false,
+        };
+        let is_open = |given: &Condition<RunQuantity>| {
+            given.is_false(summary) || (status == Status::Held && !given.is_certain(summary))
+        };
+        !is_kept || (self.is_conditional() && self.given.iter().any(is_open))
     }
 
     fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {

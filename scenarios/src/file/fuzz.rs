@@ -9,7 +9,7 @@ use super::{FaultKind, NonZeroDuration};
 /// the `[[fault]]` tables.
 ///
 /// Their times `at` are within `duration`. A fault that follows an event or repeats can start
-/// later. The run goes on after the last fault, until recovery can be checked.
+/// later. The run goes on after the last fault, until the cluster has recovered or should have.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[fuzz]")]
@@ -38,8 +38,6 @@ pub struct Fuzz {
     /// settings switch off the eligible leader replicas that the version has by default. Default:
     /// `true`.
     pub safe: Option<bool>,
-    /// Whether most runs may have a lower load and fewer partitions. Default: `true`.
-    pub thin: Option<bool>,
     /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
     ///
     /// `[settings]` in the file take precedence over random ones. Default: `false`.

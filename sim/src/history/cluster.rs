@@ -10,6 +10,7 @@ impl HistoryChecker {
     #[inline(never)]
     pub(super) fn on_change(&mut self, at: SimTime, change: &Change) {
         let now = self.advance(at);
+        self.changed_at = now;
         match *change {
             Change::Election(it) => self.replicas(it.partition).elect(now, it),
             Change::Role(it) if !it.leads => self.replicas(it.partition).resign(it.broker),

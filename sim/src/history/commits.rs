@@ -26,7 +26,7 @@ pub(super) struct Commits {
     /// The first append since the last commit.
     appended_at: Option<SimTime>,
     /// The latest error of a valid batch.
-    failed_at: SimTime,
+    pub failed_at: SimTime,
     /// By producer: the first and the last of a series of refusals that no commit interrupts.
     refusals: BTreeMap<u32, (SimTime, SimTime)>,
 }

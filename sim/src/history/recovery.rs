@@ -71,6 +71,8 @@ struct PartitionHealth {
     /// Since when the controller has seen it under-replicated or offline. A change of leader is neither.
     degraded_since: Option<SimTime>,
     reassigning_since: Option<SimTime>,
+    /// The end of the latest status in which a reassignment had all its replicas in the ISR.
+    no_backlog_until: Option<SimTime>,
     /// The latest fetch from outside the ISR that was too far behind to join.
     behind_at: Option<SimTime>,
     /// A recent fetch from outside the ISR that could have joined. Its proposal may be in flight.
@@ -97,6 +99,8 @@ pub(super) struct RecoveryCheck {
     between_faults: Vec<Range<SimTime>>,
     /// The periods that have ended in which a partition was under-replicated or offline.
     degraded: Timeline,
+    /// The load has ended before the quiet time, because the cluster had recovered.
+    pub is_recovered: bool,
     /// See [`super::Findings::reassignment_max`].
     pub reassignment_max: Option<SimDuration>,
 }
@@ -119,6 +123,9 @@ impl RecoveryCheck {
             return;
         }
         health.changed_at = at;
+        if old.reassignment_backlog == Some(0) {
+            health.no_backlog_until = Some(at);
+        }
         health.failing_since = health
             .failing_since
             .or(Some(at))
@@ -171,6 +178,12 @@ impl RecoveryCheck {
 
     pub(crate) fn status(&self, partition: PartitionIndex) -> Status {
         self.partitions[partition].status
+    }
+
+    /// Whether a reassignment had all its replicas in the ISR at any time after `since`.
+    pub(super) fn could_complete(&self, partition: PartitionIndex, since: SimTime) -> bool {
+        let health = &self.partitions[partition];
+        health.status.reassignment_backlog == Some(0) || health.no_backlog_until > Some(since)
     }
 
     pub(crate) fn reassigning_since(&self) -> Option<SimTime> {
@@ -310,6 +323,7 @@ impl RecoveryCheck {
         let recovery = match quiet_since {
             None if self.is_fault_active() => Recovery::FaultActive,
             None => Recovery::NoFault,
+            Some(_) if self.is_recovered => Recovery::Held,
             Some(since) if end - since < quiet_time => Recovery::TooShort,
             Some(_) if !unrecovered.is_empty() => Recovery::Violated,
             Some(_) if is_at_capacity => Recovery::AtCapacity,

@@ -147,28 +147,19 @@ impl Effect {
         }
     }
 
-    /// Passes the topic and the number of each partition that it names. `visit` may change the number.
-    pub fn visit_partitions(&mut self, mut visit: impl FnMut(usize, &mut usize)) {
+    /// Passes each partition that it names.
+    pub(crate) fn visit_partitions(&self, mut visit: impl FnMut(PartitionRef)) {
         use Command::*;
-        if let Self::Brokers(Target::One(broker), _)
-        | Self::Restarts(Target::One(broker), _)
-        | Self::Hold(Some(broker), ..) = self
-            && let BrokerRef::LeaderOf { topic, partition } = broker
-        {
-            visit(*topic, partition);
+        if let Some(Target::One(BrokerRef::LeaderOf { topic, partition })) = self.target() {
+            visit((topic, partition));
         }
         match self {
             Self::Partition(it, _)
             | Self::Brokers(_, BrokerFault::FetcherStall(it, _))
             | Self::Admin(PreferLeader(it, _) | Elect(it, _) | CancelReassignment(it)) => {
-                visit(it.0, &mut it.1)
+                visit(*it)
             }
-            Self::Admin(Reassign(moves)) => {
-                for (mut key, replicas) in std::mem::take(&mut moves.targets) {
-                    visit(key.0, &mut key.1);
-                    moves.targets.insert(key, replicas);
-                }
-            }
+            Self::Admin(Reassign(moves)) => moves.targets.keys().copied().for_each(visit),
             Self::Brokers(..)
             | Self::Restarts(..)
             | Self::Links(..)

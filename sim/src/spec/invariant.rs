@@ -137,10 +137,11 @@ impl Invariant {
         })
     }
 
-    /// Whether it reads an offset or a number of records.
-    pub fn counts_records(&self) -> bool {
-        self.quantities()
-            .any(|it| matches!(it.unit(), Unit::Offset | Unit::Records))
+    /// Whether more time alone can violate it, in a cluster whose leaders and ISRs no longer change.
+    pub(crate) fn needs_whole_duration(&self) -> bool {
+        let advances =
+            |it: Observed| it == Observed::State(StateQuantity::Time) || it.unit() == Unit::Offset;
+        self.within.is_some() || self.quantities().any(advances)
     }
 
     /// Whether it reads `fault("NAME")`, and so needs the faults of its scenario.

@@ -53,6 +53,9 @@ pub struct ClusterSpec {
     pub replication: ReplicationSettings,
     /// The length of the load in virtual time. The run then settles.
     pub duration: SimDuration,
+    /// Ends the load before `duration`, once the faults are over and the cluster has recovered.
+    /// It has no effect if a guarantee or an invariant needs the whole duration.
+    pub ends_after_recovery: bool,
     /// A record is late, and its partition has an outage, if it waits for longer than this plus `linger.ms`.
     pub outage_threshold: SimDuration,
     /// The brokers; ids are unique.
@@ -638,6 +641,18 @@ pub enum Arrivals {
 }
 
 impl Arrivals {
+    /// Returns the time before which no record arrives.
+    pub fn start(&self) -> SimTime {
+        match self {
+            Arrivals::Constant { first: start, .. }
+            | Arrivals::Poisson { start, .. }
+            | Arrivals::Paused { start, .. }
+            | Arrivals::Ramp { start, .. } => *start,
+            Arrivals::OnOff { first, .. } => SimTime::ZERO + *first,
+            Arrivals::Recorded { arrivals } => arrivals.first().map_or(SimTime::ZERO, |it| it.at),
+        }
+    }
+
     /// Returns the arrivals per second: the highest rate of a burst or ramp, and the mean of a recording.
     pub fn rate(&self) -> f64 {
         match self {

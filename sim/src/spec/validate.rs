@@ -62,11 +62,11 @@ impl ClusterSpec {
     fn has_targets_of(&self, fault: &FaultSpec) -> bool {
         let has_broker = |id: &i32| self.brokers.iter().any(|it| it.id == *id);
         let mut has_partitions = true;
-        fault.effect.clone().visit_partitions(|topic, number| {
+        fault.effect.visit_partitions(|(topic, number)| {
             has_partitions &= self
                 .topics
                 .get(topic)
-                .is_some_and(|it| *number < it.partitions.len());
+                .is_some_and(|it| number < it.partitions.len());
         });
         let takes_roles = !matches!(fault.effect, Effect::Links(..));
         let has_named = fault.effect.target().is_none_or(|target| match target {

@@ -84,6 +84,13 @@ impl Fault {
         }
     }
 
+    /// Whether an occurrence is planned, or may still be triggered.
+    pub(super) fn can_start_after(&self, now: SimTime) -> bool {
+        let schedule = &self.spec.schedule;
+        let delay = self.delay + schedule.after.map_or(SimDuration::ZERO, |it| it.delay);
+        self.next.is_some() && schedule.until.is_none_or(|until| now <= until + delay)
+    }
+
     fn first_event(&self, index: u32) -> Scheduled {
         match self.spec.effect {
             Effect::Hold(..) => Scheduled::AwaitMessage(index),

@@ -1,18 +1,19 @@
 //! The event loop of the simulator.
 //!
-//! [`Cluster::run`] pops the earliest event from the scheduler, which advances the virtual clock.
+//! [`Cluster::run_until`] pops the earliest event from the scheduler, which advances the virtual clock.
 //! [`Cluster::dispatch`] passes it to one node or fault. A node's handler changes only that node. It
 //! can send messages and set timers, which the [`Environment`] schedules as later events.
 //!
 //! For example, a follower's fetch arrives as [`Scheduled::Deliver`]. The leader reads its log and
 //! sends a response. The network computes when that arrives, and schedules another `Deliver`.
 //!
-//! A run has four stages: [`build`] creates the nodes, this loop runs them under load, [`settle`]
+//! A run has four stages: [`build`] creates the nodes, [`load`] runs this loop under load, [`settle`]
 //! continues without load, and [`totals`] collects the results.
 
 mod build;
 mod fault;
 mod lag;
+mod load;
 mod operator;
 mod route;
 mod sample;
@@ -72,20 +73,18 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Runs under load, to the end of the duration. Returns how and when it stopped.
+    /// Handles the events up to and including `end`. Returns how and when it stopped.
     ///
     /// It handles the events before the time of the next sample, and then takes that sample. It calls
     /// `keep_going` regularly with the virtual time, and stops if that returns `false`.
-    pub(crate) fn run(
+    fn run_until(
         &mut self,
-        options: &RunOptions,
+        end: SimTime,
+        samples: &mut SampleTimes,
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> (RunEnd, SimTime) {
-        self.environment.monitor.begin(observer);
-        self.check_invariants();
-        let mut samples = SampleTimes::new(options, observer.interest().samples_from);
-        let (end, mut work) = (self.spec.end_of_load(), 0);
+        let mut work = 0;
         loop {
             let (now, cost) = if let Some(limit) = samples.before_next()
                 && let Some(&event) = self.environment.scheduler.pop_before(limit.min(end))
@@ -93,7 +92,7 @@ impl Cluster {
                 self.step(&event, observer);
                 (self.now(), 1)
             } else if samples.is_due_by(end) {
-                self.sample(&mut samples, observer)
+                self.sample(samples, observer)
             } else {
                 return (RunEnd::Finished, end);
             };

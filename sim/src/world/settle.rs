@@ -114,7 +114,10 @@ impl Cluster {
     fn unsettled(&self) -> impl Iterator<Item = CutShort> {
         self.unsettled_partitions()
             .chain(self.reader_behind().map(CutShort::Backlog))
-            .chain(self.silent_broker().map(CutShort::SilentBroker))
+            .chain(
+                self.silent_broker(self.spec.end_of_load())
+                    .map(CutShort::SilentBroker),
+            )
             .chain(self.stopping_broker().map(CutShort::Shutdown))
     }
 
@@ -144,16 +147,17 @@ impl Cluster {
 
     /// Returns the time of the earliest contact that shows that a node is not silent. The node
     /// normally makes contact once per `period`.
-    fn contact_needed_from(&self, period: SimDuration) -> SimTime {
+    fn contact_needed_from(&self, period: SimDuration, end_of_load: SimTime) -> SimTime {
         // A message that was in flight when the last fault began proves nothing.
         let after_fault = self.last_fault.map_or(SimTime::ZERO, |at| at + period);
-        after_fault.max(self.spec.end_of_load() - period * 2)
+        after_fault.max(end_of_load - period * 2)
     }
 
     /// Returns the `broker.id` of a broker that still has its session, although the controller does not hear from it.
-    fn silent_broker(&self) -> Option<i32> {
+    pub(super) fn silent_broker(&self, end_of_load: SimTime) -> Option<i32> {
         let controller = self.controller.state();
-        let needed = TimeMs::from(self.contact_needed_from(self.config.heartbeat_interval()));
+        let needed =
+            TimeMs::from(self.contact_needed_from(self.config.heartbeat_interval(), end_of_load));
         let silent = (0..self.brokers.len() as u16).map(BrokerId).find(|&id| {
             controller.session_owner(id).is_some() && controller.last_contact_ms(id) < Some(needed)
         });
@@ -174,7 +178,9 @@ impl Cluster {
         if now > self.spec.end_of_load() + settings.replica_lag_time_max * 2 {
             return false;
         }
-        let needed = clock_ms(self.contact_needed_from(settings.replica_fetch_wait_max));
+        let needed = clock_ms(
+            self.contact_needed_from(settings.replica_fetch_wait_max, self.spec.end_of_load()),
+        );
         let mut leaders = view!(self)
             .partitions()
             .filter_map(|it| self.acting_leader(it));

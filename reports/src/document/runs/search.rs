@@ -1,7 +1,7 @@
 //! The document of `isrlab fuzz`: its findings and its coverage.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{AS_WRITTEN, CUT_SHORT, Example, THIN_FINDING, THIN_REFUSED};
+use isrlab_runner::fuzz::{CUT_SHORT, ClassicResult, Example};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
@@ -11,10 +11,11 @@ use maud::html;
 
 use super::checks::{self, findings};
 use super::{NAMED_MAX, headline};
-use crate::document::{Block, Document, Item, Section, play_command};
+use crate::document::{Block, Document, Item, Section, TableBuilder, play_command};
 use crate::human::{self, count, counted};
 use crate::wording::evidence;
 
+const CLASSICS: &str = "Classic fault sequences";
 const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowed it, or the settings allow that loss. \
     --strict fails on such a loss, unless you --allow it.";
 
@@ -31,6 +32,7 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let steps = examples(results).flat_map(steps);
     let sections = vec![
         Section::new("findings", "Findings", chain!([items], notes)),
+        Section::new("classics", CLASSICS, [classics(results)]),
         Section::new("examples", "What happened", [Block::on_page(steps)]),
         Section::new("coverage", "Coverage", coverage(results)),
         checks::section(chain!([list], tally)),
@@ -77,9 +79,12 @@ fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a Check
 fn summary(results: &Results) -> String {
     let findings = findings(results);
     let mut runs = counted(results.runs_finished, "run");
-    if let Some(search) = results.search.as_ref().filter(|it| it.runs_thin > 0) {
-        let [written, thin] = [search.runs_as_written, search.runs_thin].map(count);
-        runs += &format!(" ({written} at full load, {thin} thin)");
+    let classics = results.search.iter().flat_map(|it| &it.classics);
+    if let classic_runs @ 1.. = classics.map(|it| it.runs).sum::<u64>() {
+        runs += &format!(
+            " with random faults, and {} with classic ones",
+            count(classic_runs)
+        );
     }
     let new = if findings
         .iter()
@@ -107,6 +112,42 @@ fn summary(results: &Results) -> String {
     text
 }
 
+/// Says which classic fault sequences the cluster survives. Profiles with the same result share a row.
+fn classics(results: &Results) -> Block {
+    let all = Vec::from_iter(results.search.iter().flat_map(|it| &it.classics));
+    let mut rows = Vec::new();
+    for name in all.iter().map(|it| &it.name).unique() {
+        let own = || all.iter().filter(|it| it.name == *name);
+        let verdicts = Vec::from_iter(own().map(|it| survival(it)).unique());
+        for verdict in &verdicts {
+            let profiles = own().filter(|it| survival(it) == *verdict);
+            let prefix = match verdicts.len() {
+                1 => String::new(),
+                _ => human::listed(profiles.map(|it| &it.profile)) + ": ",
+            };
+            rows.push((name.clone(), prefix + verdict));
+        }
+    }
+    let mut table = TableBuilder::new(CLASSICS, rows);
+    table
+        .text("classic faults", |row| row.0.clone())
+        .text("result", |row| row.1.clone());
+    table.build()
+}
+
+fn survival(result: &ClassicResult) -> String {
+    let names = result.findings.iter().map(|it| match it.kind {
+        CheckKind::Expectation => format!("\"{}\"", it.cause),
+        _ => it.property.clone(),
+    });
+    match &result.gap {
+        _ if !result.findings.is_empty() => format!("violates {}", human::listed(names.unique())),
+        Some(gap) if result.runs == 0 => format!("not tried: {gap}"),
+        Some(gap) => format!("not fully tested: {gap}"),
+        None => "survived".to_owned(),
+    }
+}
+
 /// A finding with its totals, the worst first.
 type Found<'a> = (Finding, Vec<&'a CheckTotal>);
 
@@ -119,12 +160,7 @@ fn examples(results: &Results) -> impl Iterator<Item = &Example> {
 /// Says what is violated, how often and why.
 fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     let check = &totals[0].check;
-    let mut runs = counted(totals.iter().map(|it| it.runs).sum::<u64>(), "run");
-    let thin = named(results, THIN_FINDING).filter(|it| it.check.cause == finding.to_string());
-    let thin: u64 = thin.map(|it| it.runs).sum();
-    if thin > 0 {
-        runs += &format!(" (and seen in {})", counted(thin, "thin run"));
-    }
+    let runs = counted(totals.iter().map(|it| it.runs).sum::<u64>(), "run");
     let name = &check.name;
     let sentence = match (finding.kind, check.sentence()) {
         (CheckKind::Expectation, _) => format!("The expectation \"{name}\" fails in {runs}."),
@@ -139,12 +175,12 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     if !check.explanation().is_empty() {
         details.push(format!("Why it fails: {}", check.explanation()));
     }
-    let example = examples(results).find(|it| it.finding == *finding);
-    let first_seed = totals.iter().flat_map(|it| it.seed).min();
-    details.extend(match example {
-        Some(it) => Some(format!("Example: {}, from seed {}", it.files[0], it.seed)),
-        None => first_seed.map(|seed| format!("First found with seed {seed}.")),
-    });
+    let mut examples = results.search.iter().flat_map(|it| &it.examples);
+    let example = examples.find(|it| it.finding == *finding);
+    details.extend(example.map(|it| match it.files.first() {
+        Some(file) => format!("Example: {file}, from {}", it.origin()),
+        None => format!("First found with {}.", it.origin()),
+    }));
     Item::new(totals[0].outcome.into(), sentence, details)
 }
 
@@ -156,7 +192,7 @@ fn steps(example: &Example) -> [Block; 2] {
     let labels = ["The scenario", "Before it was minimised"];
     let markup = html! {
         h3 { (property) @if !cause.is_empty() { ": " (cause) } }
-        p { "Found with seed " (example.seed) " under " (example.profile) "." }
+        p { "Found with " (example.origin()) " under " (example.profile) "." }
         @if !example.story.is_empty() {
             ol { @for step in &example.story { li { (step) } } }
         }
@@ -205,16 +241,6 @@ fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
         .join(", ");
     if !unused.is_empty() {
         notes.push(format!("Allowed, but never found: {unused}."));
-    }
-    let unconfirmed = named(results, THIN_FINDING)
-        .map(|it| &it.check.cause)
-        .filter(|&name| findings.iter().all(|(it, _)| it.to_string() != *name))
-        .unique()
-        .join(", ");
-    if !unconfirmed.is_empty() {
-        notes.push(format!(
-            "Only in thin runs, and not confirmed at full load: {unconfirmed}."
-        ));
     }
     notes
 }
@@ -297,6 +323,7 @@ fn coverage(results: &Results) -> Vec<Block> {
         }
     };
     let mut pairs = vec![
+        ("simulated events", count(search.events)),
         ("combinations of situations reached", count(search.states)),
         (
             "situations never reached",
@@ -318,25 +345,6 @@ fn coverage(results: &Results) -> Vec<Block> {
         pairs.push((CUT_SHORT, count(runs_with(CUT_SHORT))));
     }
     let mut blocks = vec![Block::verbose([Block::definitions(pairs)])];
-    if search.runs_thin > 0 {
-        blocks.push(Block::Text(
-            "To save time, a thin run has a lower load and fewer partitions. If it finds something new, \
-             it is repeated at full load. Only runs at full load decide whether a property holds. \
-             --set fuzz.thin=false runs all seeds at full load."
-                .into(),
-        ));
-    }
-    for total in named(results, THIN_REFUSED) {
-        blocks.push(Block::Text(format!(
-            "{} under {} could not be simulated, and ran again at full load. The first error: {}",
-            counted(total.runs, "thin run"),
-            total.profile,
-            total.check.evidence
-        )));
-    }
-    let reasons = named(results, AS_WRITTEN).map(|it| &it.check.evidence);
-    let reasons = reasons.filter(|it| !it.is_empty()).unique();
-    blocks.extend(reasons.map(|it| Block::Text(format!("Seeds ran at full load, because {it}."))));
     let limits = file.fuzz.clone().unwrap_or_default();
     if limits.safe != Some(false) {
         let is_random = limits.random_cluster == Some(true);

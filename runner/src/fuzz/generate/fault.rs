@@ -163,7 +163,12 @@ impl Target<'_> {
             _ => {}
         }
         self.draw_timing(&mut fault, random);
-        (!self.is_safe || self.is_safe_beside(&fault, others)).then_some(fault)
+        self.allows(&fault, others).then_some(fault)
+    }
+
+    /// Whether `fuzz.safe` allows a fault beside the `others`.
+    pub(crate) fn allows(&self, fault: &Fault, others: &[Fault]) -> bool {
+        !self.is_safe || self.is_safe_beside(fault, others)
     }
 
     /// Makes some faults follow an event, and a few others repeat.

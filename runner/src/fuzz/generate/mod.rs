@@ -1,9 +1,11 @@
 //! Draws scenarios, and mutates those of a corpus.
 
+mod classic;
 mod cluster;
 mod fault;
 mod random;
 
+pub(crate) use classic::Sequence;
 use fault::{Target, weight};
 use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
@@ -13,7 +15,7 @@ use isrlab_sim::protocol::controller::ControllerRules;
 use isrlab_sim::spec::ClusterSpec;
 use random::Random;
 
-use super::Corpus;
+use super::{Corpus, Visit};
 
 const FAULTS_MAX: usize = 16;
 const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
@@ -155,21 +157,8 @@ impl Generator {
             Some((parent, _)) => parent.cluster.get_or_init(load).clone(),
             None => load(),
         }?;
-        let target = Target {
-            spec: &spec,
-            focus: parent.map(|parent| parent.1),
-            is_safe: self.is_safe(),
-            is_strict: self.is_strict,
-            has_triggers: self.limits.triggers.unwrap_or(true),
-            has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
-            length_max_ms: self
-                .limits
-                .length_max
-                .map_or(LENGTH_MAX, Into::into)
-                .as_millis()
-                .max(1),
-        };
-        let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
+        let target = self.target(&spec, parent.map(|parent| parent.1));
+        let faults_max = self.faults_max();
         let (start_ms, count) = match parent {
             Some((_, visit)) => {
                 let at = SimTime::from_nanos(visit.at_ns);
@@ -193,6 +182,23 @@ impl Generator {
         file.duration = self.duration(&faults, &spec).into();
         file.faults = faults;
         Ok(file)
+    }
+
+    fn target<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> Target<'a> {
+        let length_max = self.limits.length_max.map_or(LENGTH_MAX, Into::into);
+        Target {
+            spec,
+            focus,
+            is_safe: self.is_safe(),
+            is_strict: self.is_strict,
+            has_triggers: self.limits.triggers.unwrap_or(true),
+            has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
+            length_max_ms: length_max.as_millis().max(1),
+        }
+    }
+
+    fn faults_max(&self) -> usize {
+        self.limits.faults_max.unwrap_or(FAULTS_MAX)
     }
 
     /// Replaces the cluster of `file`. If that gets a mirror or a share group, `kinds` gets one of its faults.
@@ -294,15 +300,20 @@ impl Generator {
     /// Returns the length of a run, with the quiet phase after its faults.
     fn duration(&self, faults: &[Fault], spec: &ClusterSpec) -> SimDuration {
         let or_zero = |value: Option<NonZeroDuration>| value.map_or(SimDuration::ZERO, Into::into);
-        let ends = faults.iter().map(|fault| {
-            let start = fault.at.0.max(or_zero(fault.until)) + fault.delay.unwrap_or_default().0;
-            start + or_zero(fault.length.or(fault.restart_after)) + or_zero(fault.extra) * 2
-        });
-        let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
-        let end = ends.chain(written).max().unwrap_or_default();
         let starts = (spec.brokers.iter())
             .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
         let restart = RESTART_TIME + starts.max().unwrap_or_default();
+        let ends = faults.iter().map(|fault| {
+            let start = fault.at.0.max(or_zero(fault.until)) + fault.delay.unwrap_or_default().0;
+            let length = or_zero(fault.length.or(fault.restart_after));
+            let earlier_turns = match fault.kind {
+                FaultKind::RollingRestart => fault.brokers.len().saturating_sub(1) as u64,
+                _ => 0,
+            };
+            start + (length + restart * 2) * earlier_turns + length + or_zero(fault.extra) * 2
+        });
+        let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
+        let end = ends.chain(written).max().unwrap_or_default();
         SimDuration::from_secs((end + restart + spec.quiet_time()).as_secs())
     }
 }

@@ -93,6 +93,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
     let brokers: Vec<i32> = (1..=replicas).collect();
     ClusterSpec {
         controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
+        ends_after_recovery: false,
         checks_properties: false,
         outage_threshold: ms(1_000),
         invariants: Vec::new(),

@@ -1,0 +1,220 @@
+//! Classic fault sequences, such as killing a leader. A random search can miss them, so they run first.
+
+use isrlab_scenarios::file::{
+    BrokerRef, Duration, Fault, FaultKind, ListedBroker, Node, NonZeroDuration,
+};
+use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::spec::{ClusterSpec, Partitioner, ProducerSpec};
+use itertools::{Itertools, iproduct};
+use serde::Deserialize;
+
+use super::{Generator, Target};
+
+/// The time in which records are written before each step.
+const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct List {
+    sequence: Vec<Definition>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Definition {
+    name: String,
+    steps: Vec<Step>,
+}
+
+/// One fault. It starts once Kafka has had time to notice the previous one, which still lasts.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Step {
+    kind: FaultKind,
+    role: Role,
+    /// `fuzz.length.max` is the default and the maximum.
+    #[serde(rename = "for")]
+    length: Option<NonZeroDuration>,
+}
+
+/// The nodes that a step affects, by their roles at the start of the run.
+#[derive(Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Role {
+    Leader,
+    LeaderAndProducer,
+    Followers,
+    Replicas,
+    Rack,
+}
+
+/// The part of a cluster that gives the roles a meaning.
+struct Aim<'a> {
+    producer: &'a ProducerSpec,
+    /// The brokers of one of the producer's partitions, the leader first.
+    replicas: &'a [i32],
+    rack: Option<&'a String>,
+}
+
+/// A classic fault sequence in one cluster.
+pub(crate) struct Sequence {
+    pub name: String,
+    /// One for each different set of nodes with its roles.
+    pub scenarios: Vec<Scenario>,
+    /// Why the search may not use it, or not everywhere.
+    pub obstacle: Option<String>,
+}
+
+impl Generator {
+    /// Returns the classic sequences; none for random clusters. `seed` is that of their simulations.
+    pub(crate) fn classics(&self, seed: u64) -> Result<Vec<Sequence>, LoadError> {
+        if self.has_random_cluster() {
+            return Ok(Vec::new());
+        }
+        let list: List = toml::from_str(include_str!("classic.toml")).expect("the list is valid");
+        let spec = self.base.cluster_spec(&self.profile)?;
+        let (target, aims) = (self.target(&spec, None), aims(&spec));
+        let mut sequences = Vec::new();
+        for Definition { name, steps } in list.sequence {
+            let mut scenarios: Vec<Scenario> = Vec::new();
+            let mut obstacle = aims.is_empty().then(|| "there is no producer".to_owned());
+            for aim in aims.iter().filter(|aim| {
+                steps
+                    .iter()
+                    .all(|it| !aim.brokers(it.role, &spec).is_empty())
+            }) {
+                match self.faults_of(&steps, aim, &target) {
+                    Ok(faults) if scenarios.iter().any(|it| it.file().faults == faults) => {}
+                    Ok(faults) => {
+                        let mut file = self.template.clone();
+                        file.seed = Some(seed & i64::MAX as u64);
+                        file.duration = self.duration(&faults, &spec).into();
+                        file.faults = faults;
+                        scenarios.push(self.base.with_file(file)?);
+                    }
+                    Err(reason) => obstacle = Some(reason),
+                }
+            }
+            if scenarios.is_empty() {
+                obstacle.get_or_insert_with(|| "the cluster has none".to_owned());
+            }
+            sequences.push(Sequence {
+                name,
+                scenarios,
+                obstacle,
+            });
+        }
+        Ok(sequences)
+    }
+
+    /// The error names the limit of the search that forbids the steps.
+    fn faults_of(
+        &self,
+        steps: &[Step],
+        aim: &Aim<'_>,
+        target: &Target<'_>,
+    ) -> Result<Vec<Fault>, String> {
+        let (spec, window) = (target.spec, self.template.duration.0);
+        let settings = &spec.replication;
+        let detection_time =
+            (settings.session_timeout(&spec.profile)).min(settings.replica_lag_time_max * 2);
+        let write_time = WRITE_TIME.min(window / 4);
+        let longest = SimDuration::from_millis(target.length_max_ms);
+        // Producers that start in the same second share their runs.
+        let start = aim.producer.arrivals.start() - SimTime::ZERO;
+        let mut at = SimDuration::from_secs(start.as_secs()) + write_time;
+        let (mut faults, mut count) = (Vec::<Fault>::new(), 0);
+        for step in steps {
+            let length = step.length.map_or(longest, |it| it.0.min(longest));
+            let fault = aim.fault(step, at, length.into(), spec);
+            // A random fault stops only one broker, and a rolling restart is a series of shutdowns.
+            count += fault.brokers.len().max(1);
+            let single = match step.kind {
+                FaultKind::RollingRestart => FaultKind::Shutdown,
+                kind => kind,
+            };
+            if !self
+                .kinds()
+                .iter()
+                .any(|it| [step.kind, single].contains(it))
+            {
+                return Err(format!("fuzz.kinds lacks {}", single.name()));
+            } else if count > self.faults_max() {
+                return Err("fuzz.faults.max is too low".into());
+            } else if at >= window {
+                return Err("the duration is too short".into());
+            } else if faults.iter().any(|it| it.end() <= Some(at)) {
+                return Err("fuzz.length.max is too short".into());
+            } else if !target.allows(&fault, &faults) {
+                return Err("your settings cannot survive it; --strict tries it".into());
+            }
+            faults.push(fault);
+            at += detection_time + write_time;
+        }
+        Ok(faults)
+    }
+}
+
+/// Returns one partition of each topic for each way in which it is written and replicated, with each rack.
+fn aims(spec: &ClusterSpec) -> Vec<Aim<'_>> {
+    let written = spec.producers.iter().flat_map(|producer| {
+        let all = &spec.topics[producer.topic].partitions;
+        let partitions = match producer.partitioner {
+            Partitioner::Partition(number) => &all[number..=number],
+            _ => &all[..],
+        };
+        partitions.iter().map(move |it| (producer, &it.replicas))
+    });
+    let written = written.unique_by(|(it, replicas)| (it.topic, it.settings.acks, replicas.len()));
+    let racks = spec.brokers.iter().map(|it| it.rack.as_ref()).unique();
+    iproduct!(written, racks)
+        .map(|((producer, replicas), rack)| Aim {
+            producer,
+            replicas,
+            rack,
+        })
+        .collect()
+}
+
+impl Aim<'_> {
+    fn brokers(&self, role: Role, spec: &ClusterSpec) -> Vec<i32> {
+        match role {
+            Role::Leader | Role::LeaderAndProducer => self.replicas[..1].to_vec(),
+            Role::Followers => self.replicas[1..].to_vec(),
+            Role::Replicas => self.replicas.to_vec(),
+            Role::Rack => (spec.brokers.iter())
+                .filter(|it| it.rack.is_some() && it.rack.as_ref() == self.rack)
+                .map(|it| it.id)
+                .collect(),
+        }
+    }
+
+    fn fault(
+        &self,
+        step: &Step,
+        at: SimDuration,
+        length: NonZeroDuration,
+        spec: &ClusterSpec,
+    ) -> Fault {
+        let (kind, ids) = (step.kind, self.brokers(step.role, spec));
+        let mut fault = Fault {
+            name: kind.name(),
+            kind,
+            at: Duration::from_millis(at.as_millis()),
+            length: kind.accepts("for").then_some(length),
+            restart_after: kind.accepts("restart.after").then_some(length),
+            ..Fault::default()
+        };
+        if kind.accepts("from") {
+            let producer = Node::Client(self.producer.name.clone());
+            let producer = (step.role == Role::LeaderAndProducer).then_some(producer);
+            fault.from = ids.into_iter().map(Node::Broker).chain(producer).collect();
+        } else if let [id] = ids[..] {
+            fault.broker = Some(BrokerRef::Id(id));
+        } else {
+            fault.brokers = ids.into_iter().map(ListedBroker::Id).collect();
+        }
+        fault
+    }
+}

@@ -1,0 +1,113 @@
+//! The phase of a run in which producers offer records. It can end once the cluster has recovered.
+
+use std::ops::Range;
+
+use super::sample::SampleTimes;
+use super::{Cluster, RunEnd, RunOptions, view};
+use crate::engine::{SimDuration, SimTime};
+use crate::event::{Observer, Tee};
+use crate::history::HistoryChecker;
+use crate::protocol::Offset;
+use crate::protocol::node::clock_ms;
+use crate::summary::metric::Component;
+
+/// A cluster has recovered only if nothing has changed or failed for this long.
+const CALM_TIME: SimDuration = SimDuration::from_secs(5);
+/// The time between two checks whether it has recovered.
+const POLL_INTERVAL: SimDuration = SimDuration::from_secs(1);
+
+impl Cluster {
+    /// Runs to the end of the load. Returns how and when it stopped.
+    ///
+    /// If the load ends early, the duration in `self.spec` becomes the actual one.
+    pub(crate) fn run(
+        &mut self,
+        options: &RunOptions,
+        checker: &mut HistoryChecker,
+        observer: &mut dyn Observer,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> (RunEnd, SimTime) {
+        let both = &mut Tee::new(checker, observer);
+        self.environment.monitor.begin(both);
+        self.check_invariants();
+        let samples = &mut SampleTimes::new(options, both.interest().samples_from);
+        let end = self.spec.end_of_load();
+        let mut until = if self.may_end_early() {
+            self.now()
+        } else {
+            end
+        };
+        let mut committed = Vec::new();
+        loop {
+            until = end.min(until + POLL_INTERVAL);
+            let both = &mut Tee::new(checker, observer);
+            let (reason, now) = self.run_until(until, samples, both, keep_going);
+            if reason != RunEnd::Finished || now == end {
+                return (reason, now);
+            }
+            if let Some(reason) = self.early_end(now, keep_going) {
+                return (reason, now);
+            }
+            if self.are_faults_over(now)
+                && checker.is_calm(now - CALM_TIME..now)
+                && self.keeps_up(now)
+                && self.has_consumed(&committed, now)
+            {
+                self.spec.duration = now - SimTime::ZERO;
+                checker.set_recovered(now);
+                return (RunEnd::Finished, now);
+            }
+            let view = view!(self);
+            committed.clear();
+            committed.extend(view.partitions().map(|it| view.committed(it)));
+        }
+    }
+
+    /// The guarantees on lags and timestamps depend on more than faults: on resets, on steps of
+    /// clocks, and on a load that stops.
+    fn may_end_early(&self) -> bool {
+        let spec = &self.spec;
+        spec.ends_after_recovery
+            && !Component::Readers.is_in(spec)
+            && !Component::Timestamps.is_in(spec)
+            && !spec.invariants.iter().any(|it| it.needs_whole_duration())
+    }
+
+    /// Whether no fault or step of an operation is still to come.
+    fn are_faults_over(&self, now: SimTime) -> bool {
+        !self.faults.iter().any(|it| it.can_start_after(now))
+            && !self.operators.values().any(|it| it.is_unfinished())
+    }
+
+    /// Whether no broker is on its way to being fenced, and no follower on its way out of an ISR.
+    fn keeps_up(&self, now: SimTime) -> bool {
+        let fetch_period = POLL_INTERVAL + self.spec.replication.replica_fetch_wait_max;
+        let needed = clock_ms(now - fetch_period);
+        let is_in_sync = |partition| {
+            self.acting_leader(partition).is_some_and(|leader| {
+                let broker = &self.brokers[leader.broker];
+                let mut followers = broker.replica(leader.replica).state().isr_followers();
+                followers.all(|slot| {
+                    broker
+                        .follower(leader.replica, slot, &self.config)
+                        .last_caught_up
+                        >= needed
+                })
+            })
+        };
+        self.silent_broker(now).is_none() && view!(self).partitions().all(is_in_sync)
+    }
+
+    /// Whether the consumers have processed the offsets in `committed`, which is indexed by partition.
+    fn has_consumed(&self, committed: &[Range<Offset>], now: SimTime) -> bool {
+        self.consumers.iter().all(|consumer| {
+            let mut positions = consumer.positions();
+            consumer.unprocessed(now) == 0
+                && positions.all(|(partition, offset, _)| {
+                    committed
+                        .get(partition.index())
+                        .is_some_and(|it| offset >= it.end)
+                })
+        })
+    }
+}
