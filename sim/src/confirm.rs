@@ -71,11 +71,11 @@ fn confirmed_cause<E>(
 
 /// Returns the profile without a bug; `None` if the cause is not a known bug.
 fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
-    use Defect::{Kafka1211, Kafka6361, Kafka7395};
+    use Defect::{Kafka1211, Kafka6361, Kafka7395, Kafka7415};
     match cause {
-        // The truncation of KIP-320 builds on those of KIP-101 and KIP-279.
+        // The truncation of KIP-320 builds on those of KIP-101 and KIP-279, and on the fix of KAFKA-7415.
         Cause::Defect(Kafka7395) => {
-            Some(profile.with_defects(&[], &[Kafka1211, Kafka6361, Kafka7395]))
+            Some(profile.with_defects(&[], &[Kafka1211, Kafka6361, Kafka7415, Kafka7395]))
         }
         Cause::Defect(defect) => Some(profile.with_defects(&[], &[defect])),
         // KAFKA-7128 has no switch. Its fix is the ISR profile of Kafka 2.0.1.

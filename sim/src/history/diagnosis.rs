@@ -98,14 +98,30 @@ fn last_isr_member_removed(loss: &Loss) -> Option<Cause> {
     blame(loss, loss.removals().find(is_last_member)?)
 }
 
-/// A leader lost older records in a fault, and wrote these at the same offsets in the same epoch.
-/// The new leader kept the older ones, because no truncation rule detects that.
+/// A leader lost records in a fault, and wrote others at the same offsets in the same epoch. No truncation
+/// rule detects that. The lost records are of one kind, and the new leader had the other.
 fn rewritten_in_same_epoch(loss: &Loss) -> Option<Cause> {
     let Loss { replicas, span, .. } = *loss;
-    let log = replicas.log(loss.leader()?);
-    let fault = replicas.removed.values().flatten().rfind(|removed| {
-        let older = removed.span.clip(span.start, span.end);
-        removed.is_by_fault() && older.is_some_and(|it| it.term < span.term && log.overlaps(it))
+    let leader = loss.leader()?;
+    let log = replicas.log(leader);
+    let fault = replicas.removed.values().flatten().rfind(|fault| {
+        let older = fault.span.clip(span.start, span.end);
+        let Some(older) = older.filter(|it| fault.is_by_fault() && it.term <= span.term) else {
+            return false;
+        };
+        let mut later = replicas.tenures.iter().filter(|it| it.step > fault.step);
+        let led_again = (later.next()).is_some_and(|it| it.leads && it.broker == fault.broker);
+        if older.term == span.term {
+            let before_election = later.find(|it| !it.leads).and_then(|it| it.newest_term);
+            let is_rewritten = |term| older.term < term && Some(term) <= before_election;
+            led_again && (log.between(older.start, older.end)).any(|it| is_rewritten(it.term))
+        } else {
+            let kept_too_long = replicas.removals(older).any(|it| {
+                (it.broker == leader && it.step > fault.step)
+                    && (it.is_by_fault() || it.step > loss.until)
+            });
+            log.overlaps(older) || (led_again && kept_too_long)
+        }
     })?;
     blame(loss, fault)
 }
@@ -202,8 +218,13 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
 }
 
 /// Returns why a partition does not recover. `stalled_by` is the defect that a node has reported.
-pub(super) fn cause_of_stall(status: Status, stalled_by: Option<Cause>) -> Cause {
-    if status.removes_added_replica && status.reassignment_backlog == Some(0) {
+/// `could_complete` says that its reassignment recently had all replicas in the ISR.
+pub(super) fn cause_of_stall(
+    status: Status,
+    could_complete: bool,
+    stalled_by: Option<Cause>,
+) -> Cause {
+    if status.removes_added_replica && could_complete {
         Cause::Defect(Defect::StuckReassignment)
     } else {
         stalled_by.unwrap_or(Cause::Unknown)

@@ -53,7 +53,7 @@ impl<'a> Loss<'a> {
             held,
         };
         let had_records = |it: &Tenure| {
-            loss.held_until(it.broker) > Some(it.step) && !loss.followed_former_leader(it)
+            loss.held_until(it.broker) > Some(it.step) && !loss.removed_in_former_role(it)
         };
         if let Some(last) = replicas.tenures.iter().rposition(had_records) {
             loss.elections = &replicas.tenures[last + 1..];
@@ -65,18 +65,22 @@ impl<'a> Loss<'a> {
         loss
     }
 
-    /// Whether an elected broker had not learned of its `election` yet, and truncated the records
-    /// because a former leader lacked them.
-    fn followed_former_leader(&self, election: &Tenure) -> bool {
+    /// Whether an elected broker had not learned of its `election` yet, and removed the records. Either a
+    /// former leader lacked them, or an unclean election chose a replica whose deletion was still on its way.
+    fn removed_in_former_role(&self, election: &Tenure) -> bool {
         let tenures = &self.replicas.tenures;
         let next = tenures.iter().find(|it| it.step > election.step);
         let steps = election.step..next.map_or(Step::MAX, |it| it.step);
         let mut former = tenures.iter().filter(|it| it.step < election.step);
         !election.leads
             && self.final_removal(election.broker).is_some_and(|it| {
-                it.reason == Removal::Truncation(None)
-                    && steps.contains(&it.step)
-                    && former.any(|leader| self.held_until(leader.broker) < Some(it.step))
+                let lacked_them = |leader: &Tenure| self.held_until(leader.broker) < Some(it.step);
+                steps.contains(&it.step)
+                    && match it.reason {
+                        Removal::Truncation(None) => former.any(lacked_them),
+                        Removal::Reassignment => election.allowed_by.is_some(),
+                        _ => false,
+                    }
             })
     }
 
