@@ -26,8 +26,12 @@ pub(crate) const WIDTH: f64 = 680.0;
 const COLUMNS_WIDTH_MIN: f64 = 480.0;
 const PADDING: f64 = 10.0;
 const FONT_SIZE: u32 = 10;
-/// The mean width of a character, in font sizes. It is generous, because the reader's font is unknown.
+/// The mean width of a character, in font sizes. It is generous for Helvetica.
 const CHARACTER_WIDTH: f64 = 0.53;
+/// Text at the edge of a figure gets this much more room, because the reader may only have a wide font, such as DejaVu Sans.
+const WIDE_FONT: f64 = 1.1;
+/// Bold text is this much wider.
+const BOLD: f64 = 1.1;
 const LINE_HEIGHT: f64 = 14.0;
 /// The width of the symbol in front of a legend's text.
 const SYMBOL_WIDTH: f64 = 25.0;
@@ -105,7 +109,7 @@ impl Figure {
         } else {
             let names = lines
                 .iter()
-                .map(|it| text_width(&it.name) + SYMBOL_WIDTH + PADDING);
+                .map(|it| WIDE_FONT * text_width(&it.name) + SYMBOL_WIDTH + PADDING);
             sheet.right = names.fold(sheet.right, f64::max).min(0.35 * panel_width);
         }
         if !is_strip {
@@ -271,7 +275,8 @@ impl Sheet<'_> {
 
     /// Writes a text on as many lines as it needs. Sizes above [`FONT_SIZE`] are bold.
     fn paragraph(&mut self, text: &str, size: u32) {
-        for line in wrapped(text, self.width - 2.0 * PADDING, size) {
+        let stretch = WIDE_FONT * if size > FONT_SIZE { BOLD } else { 1.0 };
+        for line in wrapped(text, (self.width - 2.0 * PADDING) / stretch, size) {
             self.y += f64::from(size) + 3.0;
             self.text((PADDING, self.y), line, size, TextAnchor::Start, INK);
         }
