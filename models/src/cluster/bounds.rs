@@ -279,13 +279,15 @@ impl Bounds {
 fn missing_feature(defect: Defect) -> Option<&'static str> {
     use Defect::*;
     Some(match defect {
-        Kafka2729 | Kafka14144 | Kafka14154 | UnassignedIsrMember => "controller failover",
+        Kafka2729 | Kafka14144 | Kafka14154 | Kafka15510 | Kafka18138 | UnassignedIsrMember => {
+            "controller failover"
+        }
         Kafka9672 => "second partition",
         Kafka12751 => "empty ISR changes",
         Kafka12996 | Kafka16452 => "deleted or offloaded records",
         Kafka13173 => "sessions that expire together",
         Kafka14359 | RebootstrapDuplicates | RenumberedDuplicates => "idempotent producers",
-        Kafka19476 | DeletedInFlight => "share groups",
+        Kafka19476 | Kafka20034 | DeletedInFlight => "share groups",
         Kafka8733 | Kafka13091 | Kafka15021 | Kafka19996 | ProduceStall => "property about time",
         _ => return None,
     })

@@ -44,6 +44,18 @@ fn every_case_behaves_like_kafka() {
 }
 
 #[test]
+fn the_case_of_a_defect_fails_with_its_fix() {
+    for defect in ["KAFKA-15510", "KAFKA-18138", "KAFKA-20034"] {
+        let file = path(&format!("{}.toml", defect.to_lowercase()));
+        let text = std::fs::read_to_string(file).unwrap();
+        let text = format!("fixed = '{defect}'\n") + &text.replace("\ndefects = ", "\n# ");
+        let fixed = Scenario::parse(&text, defect).unwrap();
+        let unmet = unmet_expectations(&fixed, &fixed.profiles()[0], fixed.seed());
+        assert_ne!(unmet, "", "{defect}");
+    }
+}
+
+#[test]
 fn a_delivery_timeout_below_the_request_timeout_is_refused() {
     let file = path("delivery-below-request-timeout.toml");
     let error = Scenario::from_path(file, false).unwrap_err().to_string();

@@ -36,7 +36,7 @@ pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
 /// Chooses between the cause for which one log's records were `lost`, and that for which a follower `kept` them.
 pub(super) fn cause_of_divergence(lost: Cause, kept: Option<Cause>, is_permanent: bool) -> Cause {
     match kept {
-        Some(kept @ Cause::Defect(Defect::Kafka1211)) => kept,
+        Some(kept @ Cause::Defect(Defect::Kafka1211 | Defect::Kafka15510)) => kept,
         // A leader that lost its records can write others in the same epoch. No truncation rule detects that.
         _ if is_fault(lost) => lost,
         Some(kept) => kept,

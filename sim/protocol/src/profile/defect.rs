@@ -1,7 +1,7 @@
 //! Known defects of Kafka, as switches.
 
 use super::{ControllerRules, FollowerTruncation, Profile};
-use crate::controller::kraft::ReassignmentRule;
+use crate::controller::kraft::{ReassignmentRule, SessionRule};
 use crate::membership::{HighWatermarkRule, NewLeaderReset};
 
 described_enum! {
@@ -78,9 +78,15 @@ described_enum! {
     Kafka15221, "KAFKA-15221",
         "A broker that lost its disk can slip into the ISR if it fetches just before the leader asks for it: \
          the request then names its new broker epoch.";
+    Kafka15510, "KAFKA-15510",
+        "If its first response in a leader epoch is empty, a follower stops sending the epoch of its last record. \
+         It then fails to truncate if the leader loses records and stays in that epoch (3.5.1 to 3.6.2).";
     Kafka16452, "KAFKA-16452",
         "With tiered storage a broker cannot lead if its high watermark is below its first local record. \
          That happens when it has lost its checkpoint.";
+    Kafka18138, "KAFKA-18138",
+        "A new controller starts a broker's session only at its first heartbeat. So it never fences a broker that \
+         died during the failover (during the development of 4.0).";
     Kafka19476, "KAFKA-19476",
         "A record of a share group stays acquired forever when a state write fails after its acquisition \
          lock has expired.";
@@ -90,6 +96,8 @@ described_enum! {
     Kafka19996, "KAFKA-19996",
         "Below min.insync.replicas a slow follower joins the ISR at each fetch and leaves it at each check, \
          because joining only requires reaching the high watermark, which does not move.";
+    Kafka20034, "KAFKA-20034",
+        "After a share group's offset is altered, its lag is unknown until the next state write (4.2.0).";
     ProduceStall, "produce-stall",
         "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
          next record or fetch ends the wait, so a request with acks=all can time out. Without this bug \
@@ -171,6 +179,10 @@ impl Defect {
             Defect::ReassignedBelowMinIsr => {
                 matches!(profile.controller, ControllerRules::Kraft(rules) if rules.reassignment == ReassignmentRule::AddedUnlessFewer)
             }
+            Defect::Kafka18138 => {
+                matches!(profile.controller, ControllerRules::Kraft(rules) if rules.sessions == SessionRule::Heartbeat)
+            }
+            Defect::Kafka20034 => profile.share.is_some_and(|rules| rules.reports_lag()),
             Defect::Kafka1097 => {
                 profile.controller.has_zookeeper()
                     && profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced
@@ -194,7 +206,7 @@ impl Defect {
                 let uses_alter_partition = profile.controller.alter_partition_version().is_some();
                 uses_alter_partition && profile.controller.has_zookeeper()
             }
-            Defect::Kafka12996 | Defect::Kafka13141 | Defect::Kafka14704 => {
+            Defect::Kafka12996 | Defect::Kafka13141 | Defect::Kafka14704 | Defect::Kafka15510 => {
                 matches!(profile.follower_truncation, FollowerTruncation::InFetch)
             }
             Defect::Kafka13173

@@ -285,6 +285,7 @@ impl Profile {
                 rules.min_isr_change_fences_leaders =
                     rules.min_isr_change_clears_elr && !defects.contains(Defect::StaleMinIsr);
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
+                rules.failover_drops_sessions = defects.contains(Defect::Kafka18138);
                 if defects.contains(Defect::NoUncleanCheck) {
                     rules.restart = RestartRule::KeepsMembership;
                 }
@@ -528,6 +529,7 @@ mod tests {
                 "KAFKA-14359",
                 "KAFKA-15021",
                 "KAFKA-15221",
+                "KAFKA-15510",
                 "produce-stall",
                 "forgotten-proposal",
                 "stale-fetch-offset",
@@ -547,6 +549,7 @@ mod tests {
                 "KAFKA-13141",
                 "KAFKA-14359",
                 "KAFKA-15221",
+                "KAFKA-15510",
                 "produce-stall",
                 "forgotten-proposal",
                 "stale-fetch-offset",

@@ -212,7 +212,7 @@ impl Profile {
                 controller = kraft(3, 5);
                 throttle = throttle(LagWithoutRecords::UpdatedIfUnknown);
                 opens_ports_when_unfenced = true;
-                defects = profile.defects.with(&[Kafka15221]).without(&[Kafka14139]);
+                defects = profile.defects.with(&[Kafka15221, Kafka15510]).without(&[Kafka14139]);
             }
             "kafka-3.6", "The high watermark no longer waits for a follower outside the ISR that is fenced or \
                           shutting down (KAFKA-15021).", {
@@ -227,7 +227,7 @@ impl Profile {
                 high_watermark_frozen_below_min_isr = true;
                 min_isr_capped_by_replicas = true;
                 sends_leader_hints = true;
-                defects = profile.defects.with(&[Kafka19996]).without(&[Kafka15221]);
+                defects = profile.defects.with(&[Kafka19996]).without(&[Kafka15221, Kafka15510]);
             }
             "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \
                           broker can lead after it has lost its checkpoint (KAFKA-16452).", {

@@ -206,6 +206,11 @@ impl ShareState {
         Ok(())
     }
 
+    /// Makes the delivery complete count unknown until the next write (KAFKA-20034).
+    pub fn forget_count(&mut self) {
+        self.delivery_complete_count = UNKNOWN_COUNT;
+    }
+
     /// Resets the group's offset to `start_offset` in a new state epoch, which fences leaders with
     /// the old state. [`UNINITIALIZED_OFFSET`] deletes the offset.
     pub fn alter(&mut self, start_offset: Offset) {

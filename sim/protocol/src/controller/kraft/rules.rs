@@ -94,6 +94,8 @@ pub struct ControllerRules {
     /// If several sessions expire together, each broker is fenced based on the state before any of
     /// them was fenced (KAFKA-13173).
     pub fences_by_old_state: bool,
+    /// After a failover, a broker has no session until its next heartbeat (KAFKA-18138).
+    pub failover_drops_sessions: bool,
 }
 
 impl ControllerRules {
@@ -133,6 +135,7 @@ const V3_3: ControllerRules = ControllerRules {
     registration_change_forgets_offset: false,
     alter_partition_version: 2,
     fences_by_old_state: false,
+    failover_drops_sessions: false,
 };
 const V3_5: ControllerRules = ControllerRules {
     alter_partition_version: 3,

@@ -18,6 +18,7 @@ use crate::hardware::scheduled::{Scheduled, ShareEvent};
 use crate::protocol::client::OffsetReset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
+use crate::protocol::profile::Defect;
 use crate::protocol::share::{
     MemberId, PersisterError, SharePartition, ShareState, StateSummary, StateWrite,
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
@@ -427,6 +428,9 @@ impl Partition {
             }
             Step::Alter(offset) => {
                 self.persisted.alter(offset);
+                if cx.config.profile.defects.contains(Defect::Kafka20034) {
+                    self.persisted.forget_count();
+                }
                 self.emit(SharePartitionEvent::Altered(offset), cx);
                 self.read_state(cx);
                 self.first_offset = self.first_offset.min(offset.max(self.log_start()));
