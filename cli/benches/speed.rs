@@ -23,7 +23,7 @@ const COMMANDS: [&str; 10] = [
     "fuzz mine.toml --seeds 128 --no-shrink",
     "sweep map.toml",
     "check isr --format json",
-    "check cluster SEARCHES --format json",
+    "check cluster --format json",
     "check mirror-lag",
     "check share-lag",
     "check timestamps",
@@ -32,14 +32,6 @@ const COMMANDS: [&str; 10] = [
 const KINDS: &str = "crash,partition,pause,shutdown,reassignment,hold,link-stall,controller-failover,\
     metadata-delay,disk-loss,cancel-reassignment,preferred-election,min-isr-change,power-loss,slow-disk,\
     slow-network,link-delay,link-loss,delete-records,offload-records,delete-checkpoints,fetcher-stall";
-/// The default searches of `check cluster` in d4416493.
-const SEARCHES: &str = "removed-replica-elected removed-replica-elected-fixed cleared-elr cleared-elr-fixed \
-    stale-min-isr stale-min-isr-fixed forgotten-proposal forgotten-proposal-fixed \
-    stale-fetch-offset disk-loss-and-crash truncate-to-hw truncate-to-hw-fixed kip-101 \
-    kip-101-fixed early-join early-join-fixed kip-497-shrink-at-once kip-497-shrink-at-once-fixed \
-    last-replica last-replica-fixed no-unclean-check no-epoch-start-check \
-    no-epoch-start-check-fixed no-high-watermark-check no-high-watermark-check-fixed \
-    no-min-isr-guard no-min-isr-guard-fixed KAFKA-14139 kafka-4.4-fixed";
 const MORE_COMMANDS: [&str; 10] = [
     "replay rolling.toml",
     "logs server.log",
@@ -224,8 +216,7 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
         }
     };
     let line = format!("{line} --threads {threads}").replace("KINDS", KINDS);
-    let searches = format!("--search {}", SEARCHES.replace(' ', " --search "));
-    isrlab.args(line.replace("SEARCHES", &searches).split(' '));
+    isrlab.args(line.split(' '));
     if line.starts_with("fuzz mine.toml") {
         // Some builds reduce the load of most runs by default.
         run(Command::new(program).arg("schema"), &[0], &log)?;
@@ -234,10 +225,7 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
         }
     }
     // A search exits with 1 if it finds a bug of Kafka.
-    let codes = [
-        0,
-        i32::from(line.starts_with("fuzz") || line.contains("SEARCHES")),
-    ];
+    let codes = [0, i32::from(line.starts_with("fuzz"))];
     run(&mut isrlab, &codes, &log)
 }
 

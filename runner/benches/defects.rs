@@ -30,14 +30,13 @@ const DEEP_CPU_TIME_MAX: Duration = Duration::from_secs(600);
 const DEEP: [Defect; 2] = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
 
 /// No real fault makes these defects violate a property. Most only delay records or ISR changes.
-const WITHOUT_VIOLATION: [Defect; 11] = [
+const WITHOUT_VIOLATION: [Defect; 10] = [
     // It needs an ISR change that changes nothing, which no known event causes.
     Defect::Kafka12751,
     // Only a consumer that reads from a follower could see it.
     Defect::Kafka14704,
-    // No property limits the time until a fencing, or demands a known lag.
+    // No property limits the time until a fencing.
     Defect::Kafka18138,
-    Defect::Kafka20034,
     Defect::Kafka8733,
     Defect::Kafka9672,
     Defect::Kafka13091,

@@ -290,7 +290,18 @@ impl ShareRecord {
                 Formula::Own(own) => own.evaluate(inputs),
                 Formula::Mirror(_) => None,
             };
-            let Some(lag) = reports.lag else { continue };
+            let Some(lag) = reports.lag else {
+                // A group that has a start offset should also have a lag.
+                if is_drained && inputs.start_offset.is_some() && self.settings.rules.reports_lag()
+                {
+                    reports.count_drained();
+                    round.suspect = Cause::Defect(Defect::Kafka20034);
+                    let excuse = defect.or(self.excuses.of(LagReachesZero));
+                    reports.check(LagReachesZero, false, excuse, &mut round);
+                    round.suspect = self.suspect;
+                }
+                continue;
+            };
             let rise = reports.count_rise(LagReport { lag, end }, setbacks);
             if is_drained {
                 reports.count_drained();
