@@ -75,7 +75,7 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        // With a fix, the cluster can need more time to recover.
+        // A repetition with a fix runs whole, so that it cannot end before the violation.
         let duration = self.cluster.spec.duration;
         let (end, mut summary) = self.run_once(options, observer, keep_going)?;
         let end = self.check_writable(end, &mut summary, keep_going)?;
@@ -88,6 +88,7 @@ impl Simulation {
                 profile: profile.clone(),
                 invariants: Vec::new(),
                 duration,
+                ends_after_recovery: false,
                 ..spec.clone()
             };
             let keep_going = &mut |_| keep_going(spec.end_of_load());

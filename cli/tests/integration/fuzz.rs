@@ -195,6 +195,19 @@ invariant = [{ name = 'led', condition = 'has_leader' }]";
 }
 
 #[test]
+fn a_cluster_survives_only_what_was_tested() {
+    let lab = Lab::new();
+    let arrivals = "arrivals = { kind = 'constant', interval = '1s', until = '3s' }";
+    lab.write("c.toml", CLUSTER.replace("rate = \"2/s\"", arrivals));
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all";
+    lab.run_line(search)
+        .out_has("kill the leader not fully tested: no record");
+    lab.run_line(&format!("{search} --duration 10s"))
+        .code(3)
+        .out_has("classic fault sequence was not tried");
+}
+
+#[test]
 fn a_heavy_load_is_named() {
     let lab = lab_with("[fuzz]\nkinds = 'link-delay'\nfaults.max = 1");
     let search = "isrlab fuzz c.toml --no-files --seeds 1";

@@ -6,16 +6,20 @@
 //!
 //! The first campaign of a profile begins with the classic fault sequences. They use up no seeds.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Instant;
 
 use isrlab_scenarios::{LoadError, Scenario};
-use isrlab_sim::event::Cause;
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::{
+    Cause, Change, Event, Interest, Observer, PartitionIndex, RecordEvent, Tee,
+};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::generate::Sequence;
+use super::generate::{Sequence, TOO_SHORT};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
@@ -142,12 +146,40 @@ pub fn shorten(cell: &mut Cell, index: u64) {
         && !expectations.any(|it| it.needs_whole_duration());
 }
 
+/// Collects the partitions that are offered a record while a fault is active.
+#[derive(Default)]
+struct Exposure {
+    active_faults: u32,
+    partitions: BTreeSet<PartitionIndex>,
+}
+
+impl Observer for Exposure {
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::FaultStarted { .. }) => self.active_faults += 1,
+            Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
+            Event::Record(RecordEvent::Sent { stream, .. }) if self.active_faults > 0 => {
+                self.partitions.insert(stream.partition);
+            }
+            _ => {}
+        }
+    }
+}
+
 /// The result of one simulation.
 #[derive(Default)]
 struct Attempt {
     checks: Vec<Check>,
     visits: Vec<Visit>,
     events: u64,
+    exposure: Exposure,
     /// `None` if it could not be drawn.
     scenario: Option<Scenario>,
 }
@@ -156,7 +188,7 @@ impl Attempt {
     /// An error or a panic becomes a check. Returns `None` after an interrupt.
     fn new(
         draw: impl Fn() -> Result<Cell, LoadError>,
-        simulate: impl Fn(&Cell) -> Result<Option<Simulated>, RunError>,
+        simulate: impl Fn(&Cell) -> Result<Option<Attempt>, RunError>,
         index: u64,
     ) -> Option<Self> {
         let mut attempt = Attempt::default();
@@ -167,7 +199,12 @@ impl Attempt {
             simulate(&cell)
         });
         match result {
-            Ok(Ok(run)) => (attempt.checks, attempt.visits, attempt.events) = run?,
+            Ok(Ok(run)) => {
+                attempt = Attempt {
+                    scenario: attempt.scenario,
+                    ..run?
+                }
+            }
             Ok(Err(reason)) => attempt.checks.push(Check::not_tested(
                 CheckKind::Premise,
                 REFUSED,
@@ -182,17 +219,27 @@ impl Attempt {
     }
 
     /// Returns why the absence of findings would not show that the cluster survived.
-    fn gap(&self) -> Option<String> {
-        self.checks.iter().find_map(|check| {
+    /// The faults were aimed at the `partitions`.
+    fn gap(&self, partitions: &[PartitionIndex]) -> Option<String> {
+        let has_faults = self
+            .scenario
+            .as_ref()
+            .is_some_and(|it| !it.file().faults.is_empty());
+        let is_idle = !partitions
+            .iter()
+            .any(|it| self.exposure.partitions.contains(it));
+        let untested = self.checks.iter().find_map(|check| {
             if is_counter(check) {
                 return Some(check.evidence.clone());
             }
             let is_needed = check.outcome(true) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
+                || (has_faults && check.name == Property::Recovers.name())
                 || check.name == Property::AcknowledgedIsKept.name();
             (check.status == Status::NotTested && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
-        })
+        });
+        untested.or((has_faults && is_idle).then(|| "no record was sent during the faults".into()))
     }
 }
 
@@ -313,12 +360,25 @@ impl Campaign {
         for sequence in sequences {
             let runs = Vec::from_iter(runs.drain(..sequence.scenarios.len()));
             let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
+            let gap = runs
+                .iter()
+                .zip(&sequence.partitions)
+                .find_map(|(run, it)| run.gap(it));
+            // The user has chosen the other limits of the search.
+            if sequence.obstacle.as_deref() == Some(TOO_SHORT) {
+                let check = Check::not_tested(
+                    CheckKind::Premise,
+                    "a classic fault sequence was not tried",
+                    TOO_SHORT,
+                );
+                CheckTotal::new(check, plan.strict).add_to(&mut self.checks);
+            }
             self.classics.push(ClassicResult {
                 name: sequence.name.clone(),
                 profile: plan.profile(cell).name().to_owned(),
                 runs: runs.len() as u64,
                 findings: findings.sorted().dedup().collect(),
-                gap: sequence.obstacle.or(runs.iter().find_map(Attempt::gap)),
+                gap: sequence.obstacle.or(gap),
             });
             for run in runs {
                 self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
@@ -373,20 +433,20 @@ impl Campaign {
         Ok(())
     }
 
-    /// Returns the checks, the discoveries and the number of events of one scenario; `None` after an interrupt.
+    /// Runs one scenario. Returns `None` after an interrupt.
     fn simulate(
         &self,
         plan: &Plan,
         cell: &Cell,
         control: Control<'_>,
-    ) -> Result<Option<Simulated>, RunError> {
+    ) -> Result<Option<Attempt>, RunError> {
         let scenario = &cell.scenario;
-        let mut coverage = Coverage::default();
+        let (mut coverage, mut exposure) = (Coverage::default(), Exposure::default());
         let run = run(
             cell,
             scenario.seed(),
             Sampling::ForChecks,
-            &mut coverage,
+            &mut Tee::new(&mut coverage, &mut exposure),
             &mut |_| !control.is_stopped(),
         )?;
         Ok(run.map(|run| {
@@ -403,19 +463,20 @@ impl Campaign {
                     checks.push(check);
                 }
             }
-            (
+            Attempt {
                 checks,
-                self.corpus.discoveries(&coverage),
-                run.summary.events,
-            )
+                visits: self.corpus.discoveries(&coverage),
+                events: run.summary.events,
+                exposure,
+                scenario: None,
+            }
         }))
     }
 }
 
 type Draw<'a> = &'a dyn Fn() -> Result<Scenario, LoadError>;
-type Simulated = (Vec<Check>, Vec<Visit>, u64);
 /// [`Campaign::simulate`], or its replacement in a test.
-type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Simulated>, RunError>;
+type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Attempt>, RunError>;
 
 /// Adapts the check of a random scenario to the plan. Random faults do harm, and some have no effect.
 fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> {
@@ -505,9 +566,10 @@ fuzz.kinds = ['crash', 'pause']";
         let gap = "no run tested recovery";
         assert!(!has(&search(Campaign::simulate), gap));
         let results = search(|campaign, plan, cell, control| {
-            let (mut checks, visits, events) = campaign.simulate(plan, cell, control)?.unwrap();
-            checks.retain(|check| check.name != Property::Recovers.name());
-            Ok(Some((checks, visits, events)))
+            let mut run = campaign.simulate(plan, cell, control)?.unwrap();
+            run.checks
+                .retain(|check| check.name != Property::Recovers.name());
+            Ok(Some(run))
         });
         assert!(has(&results, gap));
         assert_eq!(results.outcome(), Outcome::Incomplete);

@@ -5,14 +5,20 @@ use isrlab_scenarios::file::{
 };
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::spec::{ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
 use super::{Generator, Target};
 
-/// The time in which records are written before each step.
+/// The time in which records are written before the first step.
 const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
+/// A later step keeps this distance from the limits of its start.
+const MARGIN: SimDuration = SimDuration::from_secs(1);
+
+/// The obstacle of a sequence that does not fit into the scenario's duration.
+pub(crate) const TOO_SHORT: &str = "the duration is too short";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -27,7 +33,7 @@ struct Definition {
     steps: Vec<Step>,
 }
 
-/// One fault. It starts once Kafka has had time to notice the previous one, which still lasts.
+/// One fault. It starts as late as possible within the previous one, which Kafka must have had time to notice.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Step {
@@ -62,6 +68,8 @@ pub(crate) struct Sequence {
     pub name: String,
     /// One for each different set of nodes with its roles.
     pub scenarios: Vec<Scenario>,
+    /// For each scenario, the partitions that should get records during its faults. One of them is enough.
+    pub partitions: Vec<Vec<PartitionIndex>>,
     /// Why the search may not use it, or not everywhere.
     pub obstacle: Option<String>,
 }
@@ -78,6 +86,7 @@ impl Generator {
         let mut sequences = Vec::new();
         for Definition { name, steps } in list.sequence {
             let mut scenarios: Vec<Scenario> = Vec::new();
+            let mut partitions = Vec::new();
             let mut obstacle = aims.is_empty().then(|| "there is no producer".to_owned());
             for aim in aims.iter().filter(|aim| {
                 steps
@@ -92,6 +101,7 @@ impl Generator {
                         file.duration = self.duration(&faults, &spec).into();
                         file.faults = faults;
                         scenarios.push(self.base.with_file(file)?);
+                        partitions.push(aim.partitions(&spec));
                     }
                     Err(reason) => obstacle = Some(reason),
                 }
@@ -102,6 +112,7 @@ impl Generator {
             sequences.push(Sequence {
                 name,
                 scenarios,
+                partitions,
                 obstacle,
             });
         }
@@ -142,15 +153,15 @@ impl Generator {
                 return Err(format!("fuzz.kinds lacks {}", single.name()));
             } else if count > self.faults_max() {
                 return Err("fuzz.faults.max is too low".into());
-            } else if at >= window {
-                return Err("the duration is too short".into());
             } else if faults.iter().any(|it| it.end() <= Some(at)) {
                 return Err("fuzz.length.max is too short".into());
             } else if !target.allows(&fault, &faults) {
                 return Err("your settings cannot survive it; --strict tries it".into());
+            } else if at >= window {
+                return Err(TOO_SHORT.into());
             }
             faults.push(fault);
-            at += detection_time + write_time;
+            at = (window.min(at + length) - MARGIN).max(at + detection_time + MARGIN);
         }
         Ok(faults)
     }
@@ -166,7 +177,14 @@ fn aims(spec: &ClusterSpec) -> Vec<Aim<'_>> {
         };
         partitions.iter().map(move |it| (producer, &it.replicas))
     });
-    let written = written.unique_by(|(it, replicas)| (it.topic, it.settings.acks, replicas.len()));
+    let written = written.unique_by(|(it, replicas)| {
+        (
+            it.topic,
+            it.settings.acks,
+            it.arrivals.start().as_secs(),
+            replicas.len(),
+        )
+    });
     let racks = spec.brokers.iter().map(|it| it.rack.as_ref()).unique();
     iproduct!(written, racks)
         .map(|((producer, replicas), rack)| Aim {
@@ -178,6 +196,15 @@ fn aims(spec: &ClusterSpec) -> Vec<Aim<'_>> {
 }
 
 impl Aim<'_> {
+    /// Returns the partitions of the topic that have the same leader.
+    fn partitions(&self, spec: &ClusterSpec) -> Vec<PartitionIndex> {
+        let topic = self.producer.topic;
+        (spec.topics[topic].partitions.iter())
+            .positions(|it| it.replicas[0] == self.replicas[0])
+            .map(|number| spec.partition_index((topic, number)))
+            .collect()
+    }
+
     fn brokers(&self, role: Role, spec: &ClusterSpec) -> Vec<i32> {
         match role {
             Role::Leader | Role::LeaderAndProducer => self.replicas[..1].to_vec(),

@@ -5,7 +5,7 @@ mod cluster;
 mod fault;
 mod random;
 
-pub(crate) use classic::Sequence;
+pub(crate) use classic::{Sequence, TOO_SHORT};
 use fault::{Target, weight};
 use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
