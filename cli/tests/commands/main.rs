@@ -44,7 +44,7 @@ fn each_command_runs() {
         ("fuzz small.toml --seeds 2", "2 runs"),
         ("shrink failing.toml", "records_appended"),
         ("check isr --followers 1", "pre-4485"),
-        ("logs server.log", "views-23"),
+        ("logs server.log --verbose", "views-23"),
         ("play --export site --module module.wasm", "site"),
     ] {
         let got = lab.run_line(&format!("isrlab {line}"));

@@ -208,6 +208,29 @@ fn a_cluster_survives_only_what_was_tested() {
 }
 
 #[test]
+fn classic_faults_hit_the_partition_that_a_sticky_producer_writes() {
+    let lab = Lab::new();
+    let text = "title = 't'\nduration = '20s'\nbrokers = 6\ncompare = 'kafka-4.4'\nfuzz.kinds = 'pause'
+topic = [{ name = 't', partitions = 6, replication.factor = 2 }]\nproducer = [{ name = 'p', rate = '2/s' }]
+expect = [{ that = 'short', holds = 'unavailable_ms_max <= 15s' }]";
+    lab.write("c.toml", text);
+    for seed in 1..5 {
+        lab.run_line(&format!(
+            "isrlab fuzz c.toml --no-files --seeds 1 --seed {seed}"
+        ))
+        .out_has("pause the leader violates");
+    }
+}
+
+#[test]
+fn classic_faults_cause_an_unclean_election() {
+    lab_with("[settings]\nunclean.leader.election.enable = true\nmin.insync.replicas = 2")
+        .run_line("isrlab fuzz c.toml --no-files --seeds 1 --strict")
+        .code(1)
+        .out_has("then kill the other replicas violates committed-is-kept");
+}
+
+#[test]
 fn a_heavy_load_is_named() {
     let lab = lab_with("[fuzz]\nkinds = 'link-delay'\nfaults.max = 1");
     let search = "isrlab fuzz c.toml --no-files --seeds 1";

@@ -179,6 +179,7 @@ struct Attempt {
     checks: Vec<Check>,
     visits: Vec<Visit>,
     events: u64,
+    records_failed: u64,
     exposure: Exposure,
     /// `None` if it could not be drawn.
     scenario: Option<Scenario>,
@@ -225,6 +226,9 @@ impl Attempt {
             .scenario
             .as_ref()
             .is_some_and(|it| !it.file().faults.is_empty());
+        if !has_faults && self.records_failed > 0 {
+            return Some("records failed even without a fault".into());
+        }
         let is_idle = !partitions
             .iter()
             .any(|it| self.exposure.partitions.contains(it));
@@ -316,13 +320,13 @@ impl Campaign {
             Attempt::new(draw, |cell| simulate(campaign, plan, cell, control), index)
         };
         if first_seed == plan.seeds.first && self.classics.is_empty() {
-            let sequences = (generator.classics(first_seed))
+            let sequences = (generator.classics(first_seed, control))
                 .map_err(|error| RunError::refused(describe(&error)))?;
             let scenarios = Vec::from_iter(sequences.iter().flat_map(|it| &it.scenarios));
             let runs = parallel(plan.threads, scenarios.len(), |index| {
                 Ok(attempt(self, &|| Ok(scenarios[index].clone()), 0))
             })?;
-            if runs.len() < scenarios.len() {
+            if control.is_stopped() {
                 return Ok(());
             }
             self.add_classics(sequences, runs, plan, number);
@@ -467,6 +471,7 @@ impl Campaign {
                 checks,
                 visits: self.corpus.discoveries(&coverage),
                 events: run.summary.events,
+                records_failed: run.summary.history.records.failed,
                 exposure,
                 scenario: None,
             }

@@ -62,8 +62,9 @@ fn the_load_ends_five_seconds_after_the_last_change_unless_it_is_needed() {
     }
 }
 
+/// Leader balancing can disturb a cluster minutes after its recovery. Only whole runs see that.
 #[test]
-fn shortened_runs_have_the_findings_of_whole_ones() {
+fn shortened_runs_miss_only_the_findings_of_late_leader_balancing() {
     let base = random_cluster();
     let (mut shortened, mut with_findings) = (0, 0);
     for profile in ["kafka-1.1", "kafka-4.4"] {
@@ -74,12 +75,14 @@ fn shortened_runs_have_the_findings_of_whole_ones() {
             let scenario = generator.scenario(seed, &Corpus::default()).unwrap();
             let [short, whole] = [0, WHOLE].map(|index| run_at(&scenario, index).record);
             let findings = Finding::all_in(&whole.checks);
-            assert_eq!(
-                Finding::all_in(&short.checks),
-                findings,
-                "{}",
-                scenario.source_text()
-            );
+            let (found, text) = (Finding::all_in(&short.checks), scenario.source_text());
+            assert!(found.iter().all(|it| findings.contains(it)), "{text}");
+            if found != findings {
+                let off = [("auto.leader.rebalance.enable", "false")];
+                let unbalanced = Scenario::parse(text, "t").unwrap().with_overrides(&off);
+                let whole = run_at(&unbalanced.unwrap(), WHOLE).record;
+                assert_eq!(found, Finding::all_in(&whole.checks), "{text}");
+            }
             if short.duration_ns < whole.duration_ns {
                 shortened += 1;
                 with_findings += usize::from(!findings.is_empty());

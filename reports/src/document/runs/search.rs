@@ -172,6 +172,9 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     if finding.kind != CheckKind::Expectation && !check.sentence().is_empty() {
         details.push(format!("What should hold: {}.", check.sentence()));
     }
+    if finding.kind == CheckKind::Expectation {
+        details.push(format!("In the first of them: {}", evidence(check)));
+    }
     if !check.explanation().is_empty() {
         details.push(format!("Why it fails: {}", check.explanation()));
     }

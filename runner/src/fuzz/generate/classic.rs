@@ -5,12 +5,14 @@ use isrlab_scenarios::file::{
 };
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::PartitionIndex;
+use isrlab_sim::event::{Event, Interest, Observer, PartitionIndex, RecordEvent};
 use isrlab_sim::spec::{ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
 use super::{Generator, Target};
+use crate::panic::catch_panic;
+use crate::{Control, simulate};
 
 /// The time in which records are written before the first step.
 const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
@@ -51,6 +53,8 @@ enum Role {
     Leader,
     LeaderAndProducer,
     Followers,
+    LastFollower,
+    AllButLastFollower,
     Replicas,
     Rack,
 }
@@ -76,13 +80,19 @@ pub(crate) struct Sequence {
 
 impl Generator {
     /// Returns the classic sequences; none for random clusters. `seed` is that of their simulations.
-    pub(crate) fn classics(&self, seed: u64) -> Result<Vec<Sequence>, LoadError> {
+    pub(crate) fn classics(
+        &self,
+        seed: u64,
+        control: Control<'_>,
+    ) -> Result<Vec<Sequence>, LoadError> {
         if self.has_random_cluster() {
             return Ok(Vec::new());
         }
         let list: List = toml::from_str(include_str!("classic.toml")).expect("the list is valid");
         let spec = self.base.cluster_spec(&self.profile)?;
-        let (target, aims) = (self.target(&spec, None), aims(&spec));
+        let seed = seed & i64::MAX as u64;
+        let aims = aims(&spec, &LastSends::of(&spec, seed, control));
+        let target = self.target(&spec, None);
         let mut sequences = Vec::new();
         for Definition { name, steps } in list.sequence {
             let mut scenarios: Vec<Scenario> = Vec::new();
@@ -97,7 +107,7 @@ impl Generator {
                     Ok(faults) if scenarios.iter().any(|it| it.file().faults == faults) => {}
                     Ok(faults) => {
                         let mut file = self.template.clone();
-                        file.seed = Some(seed & i64::MAX as u64);
+                        file.seed = Some(seed);
                         file.duration = self.duration(&faults, &spec).into();
                         file.faults = faults;
                         scenarios.push(self.base.with_file(file)?);
@@ -130,11 +140,8 @@ impl Generator {
         let settings = &spec.replication;
         let detection_time =
             (settings.session_timeout(&spec.profile)).min(settings.replica_lag_time_max * 2);
-        let write_time = WRITE_TIME.min(window / 4);
         let longest = SimDuration::from_millis(target.length_max_ms);
-        // Producers that start in the same second share their runs.
-        let start = aim.producer.arrivals.start() - SimTime::ZERO;
-        let mut at = SimDuration::from_secs(start.as_secs()) + write_time;
+        let mut at = first_step(aim.producer, spec);
         let (mut faults, mut count) = (Vec::<Fault>::new(), 0);
         for step in steps {
             let length = step.length.map_or(longest, |it| it.0.min(longest));
@@ -151,7 +158,7 @@ impl Generator {
                 .any(|it| [step.kind, single].contains(it))
             {
                 return Err(format!("fuzz.kinds lacks {}", single.name()));
-            } else if count > self.faults_max() {
+            } else if self.limits.faults_max.is_some_and(|it| count > it) {
                 return Err("fuzz.faults.max is too low".into());
             } else if faults.iter().any(|it| it.end() <= Some(at)) {
                 return Err("fuzz.length.max is too short".into());
@@ -167,16 +174,68 @@ impl Generator {
     }
 }
 
-/// Returns one partition of each topic for each way in which it is written and replicated, with each rack.
-fn aims(spec: &ClusterSpec) -> Vec<Aim<'_>> {
-    let written = spec.producers.iter().flat_map(|producer| {
-        let all = &spec.topics[producer.topic].partitions;
-        let partitions = match producer.partitioner {
-            Partitioner::Partition(number) => &all[number..=number],
-            _ => &all[..],
+/// Returns when the faults begin that aim at a producer. Producers that start in the same second share their runs.
+fn first_step(producer: &ProducerSpec, spec: &ClusterSpec) -> SimDuration {
+    SimDuration::from_secs(producer.arrivals.start().as_secs()) + WRITE_TIME.min(spec.duration / 4)
+}
+
+/// For each producer, the time of its first step, and the partition to which it is then writing.
+/// A sticky producer leaves its other partitions idle.
+struct LastSends(Vec<(SimDuration, Option<PartitionIndex>)>);
+
+impl LastSends {
+    fn of(spec: &ClusterSpec, seed: u64, control: Control<'_>) -> Self {
+        let times = spec.producers.iter().map(|it| first_step(it, spec));
+        let mut sends = LastSends(times.clone().map(|at| (at, None)).collect());
+        let beginning = ClusterSpec {
+            duration: times.max().unwrap_or_default().min(spec.duration),
+            faults: Vec::new(),
+            invariants: Vec::new(),
+            ..spec.clone()
         };
-        partitions.iter().map(move |it| (producer, &it.replicas))
-    });
+        // The sequence without a fault reports any error of this run.
+        let keep_going = &mut |_| !control.is_stopped();
+        let _ = catch_panic(|| simulate(&beginning, seed, None, &mut sends, keep_going));
+        sends
+    }
+}
+
+impl Observer for LastSends {
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Record(RecordEvent::Sent { stream, .. }) = event
+            && let Some((until, partition)) = self.0.get_mut(stream.producer as usize)
+            && at <= SimTime::ZERO + *until
+        {
+            *partition = Some(stream.partition);
+        }
+    }
+}
+
+/// Returns one partition of each topic for each way in which it is written and replicated, with each rack.
+fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
+    let written = spec
+        .producers
+        .iter()
+        .zip(&sends.0)
+        .flat_map(|(producer, (_, current))| {
+            let current = current.and_then(|it| spec.partitions().nth(it.index()));
+            let all = &spec.topics[producer.topic].partitions;
+            let partitions = match producer.partitioner {
+                Partitioner::Partition(number) => &all[number..=number],
+                _ => &all[..],
+            };
+            current
+                .into_iter()
+                .chain(partitions)
+                .map(move |it| (producer, &it.replicas))
+        });
     let written = written.unique_by(|(it, replicas)| {
         (
             it.topic,
@@ -209,6 +268,8 @@ impl Aim<'_> {
         match role {
             Role::Leader | Role::LeaderAndProducer => self.replicas[..1].to_vec(),
             Role::Followers => self.replicas[1..].to_vec(),
+            Role::LastFollower => Vec::from_iter(self.replicas[1..].last().copied()),
+            Role::AllButLastFollower => self.replicas[..self.replicas.len() - 1].to_vec(),
             Role::Replicas => self.replicas.to_vec(),
             Role::Rack => (spec.brokers.iter())
                 .filter(|it| it.rack.is_some() && it.rack.as_ref() == self.rack)

@@ -158,7 +158,7 @@ impl Generator {
             None => load(),
         }?;
         let target = self.target(&spec, parent.map(|parent| parent.1));
-        let faults_max = self.faults_max();
+        let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
         let (start_ms, count) = match parent {
             Some((_, visit)) => {
                 let at = SimTime::from_nanos(visit.at_ns);
@@ -195,10 +195,6 @@ impl Generator {
             has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
             length_max_ms: length_max.as_millis().max(1),
         }
-    }
-
-    fn faults_max(&self) -> usize {
-        self.limits.faults_max.unwrap_or(FAULTS_MAX)
     }
 
     /// Replaces the cluster of `file`. If that gets a mirror or a share group, `kinds` gets one of its faults.
