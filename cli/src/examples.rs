@@ -6,9 +6,10 @@ use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, PANIC};
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{CheckKind, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckKind, Finding, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{Layer, Scenario};
+use isrlab_sim::engine::SimDuration;
 
 use crate::interrupt;
 
@@ -143,13 +144,22 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
 
 /// Runs an example again, and sets its story. Returns its text with that story as `about`.
 fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
-    let scenario = load(plan, example)?;
-    let profile = &scenario.profiles()[0];
+    let mut scenario = load(plan, example)?;
+    let profile = &scenario.profiles()[0].clone();
+    let mut results = checks(&scenario, profile)?;
+    if !Finding::all_in(&results).contains(&example.finding) {
+        // The search ended the load early, and later events hide the finding.
+        let mut file = scenario.file().clone();
+        file.duration = SimDuration::from_nanos(example.duration_ns).into();
+        scenario = scenario.with_file(file).map_err(RunError::refused)?;
+        example.text = scenario.source_text().to_owned();
+        results = checks(&scenario, profile)?;
+    }
     let story = Story::of(
         &scenario,
         profile,
         &example.finding,
-        &checks(&scenario, profile)?,
+        &results,
         example.fails_without_faults,
     )?;
     let file = ScenarioFile {

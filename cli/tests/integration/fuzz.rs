@@ -230,6 +230,27 @@ fn classic_faults_cause_an_unclean_election() {
         .out_has("then kill the other replicas violates committed-is-kept");
 }
 
+/// In the whole run, leader balancing changes which records differ.
+#[test]
+fn an_example_keeps_the_early_end_that_its_finding_needs() {
+    let lab = Lab::new();
+    let search =
+        "isrlab fuzz --profile kafka-1.1 --set fuzz.safe=false --seed 50 --seeds 1 --no-shrink";
+    let json = lab
+        .run_line(&format!("{search} --out f --format json"))
+        .json();
+    let examples = json["search"]["examples"].as_array().unwrap();
+    let example = examples
+        .iter()
+        .find(|it| it["finding"]["property"] == "no-divergence")
+        .unwrap();
+    let file = example["files"][0].as_str().unwrap();
+    let replay = lab
+        .run_line(&format!("isrlab replay f/{file} --no-files --format json"))
+        .json();
+    assert_eq!(replay["findings"], json["findings"]);
+}
+
 #[test]
 fn a_heavy_load_is_named() {
     let lab = lab_with("[fuzz]\nkinds = 'link-delay'\nfaults.max = 1");

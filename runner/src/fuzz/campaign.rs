@@ -85,6 +85,8 @@ pub struct Example {
     pub classic: Option<String>,
     /// The scenario as it was drawn, in TOML.
     pub text: String,
+    /// The length of its load, which can end before the duration in `text`.
+    pub duration_ns: u64,
     /// The files in which it was saved, the smallest scenario first.
     pub files: Vec<String>,
     /// What happens in the first of `files`, with one paragraph for each step. Empty until it is saved.
@@ -179,6 +181,7 @@ struct Attempt {
     checks: Vec<Check>,
     visits: Vec<Visit>,
     events: u64,
+    duration_ns: u64,
     records_failed: u64,
     exposure: Exposure,
     /// `None` if it could not be drawn.
@@ -400,6 +403,7 @@ impl Campaign {
                 seed,
                 classic: classic.cloned(),
                 text: String::new(),
+                duration_ns: run.duration_ns,
                 files: Vec::new(),
                 story: Vec::new(),
                 other_seeds: None,
@@ -471,6 +475,7 @@ impl Campaign {
                 checks,
                 visits: self.corpus.discoveries(&coverage),
                 events: run.summary.events,
+                duration_ns: run.record.duration_ns,
                 records_failed: run.summary.history.records.failed,
                 exposure,
                 scenario: None,

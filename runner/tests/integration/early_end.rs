@@ -3,6 +3,7 @@
 use isrlab_runner::fuzz::{Corpus, Generator, random_cluster, shorten};
 use isrlab_runner::{Finding, Plan, Run, Sampling, run};
 use isrlab_scenarios::Scenario;
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::NoObserver;
 use isrlab_sim::history::Recovery;
 
@@ -64,7 +65,7 @@ fn the_load_ends_five_seconds_after_the_last_change_unless_it_is_needed() {
 
 /// Leader balancing can disturb a cluster minutes after its recovery. Only whole runs see that.
 #[test]
-fn shortened_runs_miss_only_the_findings_of_late_leader_balancing() {
+fn shortened_runs_differ_from_whole_ones_only_by_late_leader_balancing() {
     let base = random_cluster();
     let (mut shortened, mut with_findings) = (0, 0);
     for profile in ["kafka-1.1", "kafka-4.4"] {
@@ -76,8 +77,13 @@ fn shortened_runs_miss_only_the_findings_of_late_leader_balancing() {
             let [short, whole] = [0, WHOLE].map(|index| run_at(&scenario, index).record);
             let findings = Finding::all_in(&whole.checks);
             let (found, text) = (Finding::all_in(&short.checks), scenario.source_text());
-            assert!(found.iter().all(|it| findings.contains(it)), "{text}");
             if found != findings {
+                // The example of such a run is saved with its actual duration.
+                let mut cut = scenario.file().clone();
+                cut.duration = SimDuration::from_nanos(short.duration_ns).into();
+                let replay = run_at(&scenario.with_file(cut).unwrap(), WHOLE).record;
+                assert_eq!(found, Finding::all_in(&replay.checks), "{text}");
+
                 let off = [("auto.leader.rebalance.enable", "false")];
                 let unbalanced = Scenario::parse(text, "t").unwrap().with_overrides(&off);
                 let whole = run_at(&unbalanced.unwrap(), WHOLE).record;
