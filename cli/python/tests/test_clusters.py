@@ -61,12 +61,10 @@ def freeze_busy_worker():
 
 
 class Dask(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(clusters.dask(WORK_DIR))
-        cls.on = ["--on=dask", "--scheduler", cls.cluster.scheduler_address]
-
     def setUp(self):
+        # Dask does not always replace a worker that a test has killed, so tests share no cluster.
+        self.cluster = self.enterContext(clusters.dask(WORK_DIR))
+        self.on = ["--on=dask", "--scheduler", self.cluster.scheduler_address]
         self.out = WORK_DIR / self.id()
 
     def start(self, *arguments):
@@ -126,7 +124,7 @@ class Dask(unittest.TestCase):
         program.write_text(f"#!/usr/bin/env bash\n{script}\n")
         program.chmod(0o755)
         client = self.enterContext(self.cluster.get_client())
-        client.wait_for_workers(4)
+        client.wait_for_workers(4, timeout=120)
         original = PROGRAM
         self.addCleanup(client.run, lambda: os.environ.update(ISRLAB=original))
         client.run(
