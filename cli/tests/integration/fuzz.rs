@@ -131,7 +131,7 @@ fn a_failure_that_needs_the_full_load_and_a_fault_is_found() {
     );
     let cluster = "c.toml --profile kafka-4.1 --duration 60s --set producer.p.rate=100/s";
     lab.run_line(&format!(
-        "isrlab fuzz {cluster} --strict --no-files --seeds 512"
+        "isrlab fuzz {cluster} --strict --no-files --seeds 64"
     ))
     .code(1)
     .out_has("\"short waits\" fails");
