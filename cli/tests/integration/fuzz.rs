@@ -201,10 +201,34 @@ fn a_cluster_survives_only_what_was_tested() {
     lab.write("c.toml", CLUSTER.replace("rate = \"2/s\"", arrivals));
     let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all";
     lab.run_line(search)
+        .code(3)
         .out_has("kill the leader not fully tested: no record");
     lab.run_line(&format!("{search} --duration 10s"))
         .code(3)
-        .out_has("classic fault sequence was not tried");
+        .out_has("classic fault sequence was not fully tested");
+}
+
+/// The slow producer sends at 0 s and 70 s, so it misses a cut from 5 s to 65 s.
+#[test]
+fn a_slow_producer_neither_hides_a_loss_nor_counts_as_tested() {
+    let lab = Lab::new();
+    let text = "title = 't'\nduration = '60s'\nbrokers = 6\ncompare = 'kafka-4.1'\nsettings.min.insync.replicas = 2
+topic = [{ name = 'x', replicas = [[1, 2, 3], [4, 5, 6]] }, { name = 'y', replicas = [4, 5, 6] }]
+producer = [
+  { name = 'slow', topic = 'x', partition = 0, arrivals = { interval = '70s' } },
+  { name = 'fast', topic = 'x', partition = 1, rate = '2/s' },
+]";
+    lab.write("c.toml", text);
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict";
+    lab.run_line(&format!(
+        "{search} --set unclean.leader.election.enable=true"
+    ))
+    .code(1)
+    .out_has("then destroy the leader's disk violates committed-is-kept")
+    .out_has("then kill the other replicas violates committed-is-kept");
+    lab.run_line(&format!("{search} --set producer.slow.topic=y"))
+        .code(3)
+        .out_has("then kill the other replicas not fully tested: no record");
 }
 
 #[test]

@@ -6,7 +6,7 @@
 //!
 //! The first campaign of a profile begins with the classic fault sequences. They use up no seeds.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Instant;
 
@@ -148,11 +148,11 @@ pub fn shorten(cell: &mut Cell, index: u64) {
         && !expectations.any(|it| it.needs_whole_duration());
 }
 
-/// Collects the partitions that are offered a record while a fault is active.
+/// Records when each partition is first offered a record while a fault is active.
 #[derive(Default)]
 struct Exposure {
     active_faults: u32,
-    partitions: BTreeSet<PartitionIndex>,
+    partitions: BTreeMap<PartitionIndex, SimTime>,
 }
 
 impl Observer for Exposure {
@@ -163,12 +163,12 @@ impl Observer for Exposure {
         }
     }
 
-    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             Event::Change(Change::FaultStarted { .. }) => self.active_faults += 1,
             Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
             Event::Record(RecordEvent::Sent { stream, .. }) if self.active_faults > 0 => {
-                self.partitions.insert(stream.partition);
+                self.partitions.entry(stream.partition).or_insert(at);
             }
             _ => {}
         }
@@ -225,16 +225,22 @@ impl Attempt {
     /// Returns why the absence of findings would not show that the cluster survived.
     /// The faults were aimed at the `partitions`.
     fn gap(&self, partitions: &[PartitionIndex]) -> Option<String> {
-        let has_faults = self
+        let faults = self
             .scenario
             .as_ref()
-            .is_some_and(|it| !it.file().faults.is_empty());
+            .map_or(&[][..], |it| &it.file().faults);
+        let has_faults = !faults.is_empty();
         if !has_faults && self.records_failed > 0 {
             return Some("records failed even without a fault".into());
         }
         let is_idle = !partitions
             .iter()
-            .any(|it| self.exposure.partitions.contains(it));
+            .filter_map(|it| self.exposure.partitions.get(it))
+            .any(|&sent| {
+                faults
+                    .get(1)
+                    .is_none_or(|it| sent < SimTime::ZERO + it.at.0)
+            });
         let untested = self.checks.iter().find_map(|check| {
             if is_counter(check) {
                 return Some(check.evidence.clone());
@@ -246,7 +252,8 @@ impl Attempt {
             (check.status == Status::NotTested && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
         });
-        untested.or((has_faults && is_idle).then(|| "no record was sent during the faults".into()))
+        untested
+            .or((has_faults && is_idle).then(|| "no record was sent during the first fault".into()))
     }
 }
 
@@ -367,16 +374,17 @@ impl Campaign {
         for sequence in sequences {
             let runs = Vec::from_iter(runs.drain(..sequence.scenarios.len()));
             let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
-            let gap = runs
-                .iter()
-                .zip(&sequence.partitions)
-                .find_map(|(run, it)| run.gap(it));
+            let findings = Vec::from_iter(findings.sorted().dedup());
+            let gap = (sequence.partitions.iter()).find_map(|(run, it)| runs[*run].gap(it));
             // The user has chosen the other limits of the search.
-            if sequence.obstacle.as_deref() == Some(TOO_SHORT) {
+            let too_short = sequence.obstacle.as_ref().filter(|it| *it == TOO_SHORT);
+            // A sequence that violates a property has its answer.
+            let inconclusive = gap.as_ref().filter(|_| findings.is_empty());
+            if let Some(reason) = too_short.or(inconclusive) {
                 let check = Check::not_tested(
                     CheckKind::Premise,
-                    "a classic fault sequence was not tried",
-                    TOO_SHORT,
+                    "a classic fault sequence was not fully tested",
+                    reason.as_str(),
                 );
                 CheckTotal::new(check, plan.strict).add_to(&mut self.checks);
             }
@@ -384,7 +392,7 @@ impl Campaign {
                 name: sequence.name.clone(),
                 profile: plan.profile(cell).name().to_owned(),
                 runs: runs.len() as u64,
-                findings: findings.sorted().dedup().collect(),
+                findings,
                 gap: sequence.obstacle.or(gap),
             });
             for run in runs {

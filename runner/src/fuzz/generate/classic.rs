@@ -41,7 +41,7 @@ struct Definition {
 struct Step {
     kind: FaultKind,
     role: Role,
-    /// `fuzz.length.max` is the default and the maximum.
+    /// `fuzz.length.max` is the default and the maximum. A step with its own length also ends within the previous one, if there is room.
     #[serde(rename = "for")]
     length: Option<NonZeroDuration>,
 }
@@ -72,8 +72,8 @@ pub(crate) struct Sequence {
     pub name: String,
     /// One for each different set of nodes with its roles.
     pub scenarios: Vec<Scenario>,
-    /// For each scenario, the partitions that should get records during its faults. One of them is enough.
-    pub partitions: Vec<Vec<PartitionIndex>>,
+    /// For each aim, the index of its scenario, and the partitions of which one must get a record during the first step.
+    pub partitions: Vec<(usize, Vec<PartitionIndex>)>,
     /// Why the search may not use it, or not everywhere.
     pub obstacle: Option<String>,
 }
@@ -104,14 +104,16 @@ impl Generator {
                     .all(|it| !aim.brokers(it.role, &spec).is_empty())
             }) {
                 match self.faults_of(&steps, aim, &target) {
-                    Ok(faults) if scenarios.iter().any(|it| it.file().faults == faults) => {}
                     Ok(faults) => {
-                        let mut file = self.template.clone();
-                        file.seed = Some(seed);
-                        file.duration = self.duration(&faults, &spec).into();
-                        file.faults = faults;
-                        scenarios.push(self.base.with_file(file)?);
-                        partitions.push(aim.partitions(&spec));
+                        let same = scenarios.iter().position(|it| it.file().faults == faults);
+                        partitions.push((same.unwrap_or(scenarios.len()), aim.partitions(&spec)));
+                        if same.is_none() {
+                            let mut file = self.template.clone();
+                            file.seed = Some(seed);
+                            file.duration = self.duration(&faults, &spec).into();
+                            file.faults = faults;
+                            scenarios.push(self.base.with_file(file)?);
+                        }
                     }
                     Err(reason) => obstacle = Some(reason),
                 }
@@ -145,6 +147,10 @@ impl Generator {
         let (mut faults, mut count) = (Vec::<Fault>::new(), 0);
         for step in steps {
             let length = step.length.map_or(longest, |it| it.0.min(longest));
+            if let Some(end) = faults.last().and_then(Fault::end) {
+                let latest = step.length.map_or(end, |_| end - length - detection_time);
+                at = (window.min(latest) - MARGIN).max(at + detection_time + MARGIN);
+            }
             let fault = aim.fault(step, at, length.into(), spec);
             // A random fault stops only one broker, and a rolling restart is a series of shutdowns.
             count += fault.brokers.len().max(1);
@@ -168,7 +174,6 @@ impl Generator {
                 return Err(TOO_SHORT.into());
             }
             faults.push(fault);
-            at = (window.min(at + length) - MARGIN).max(at + detection_time + MARGIN);
         }
         Ok(faults)
     }
@@ -219,11 +224,13 @@ impl Observer for LastSends {
 }
 
 /// Returns one partition of each topic for each way in which it is written and replicated, with each rack.
+/// Of equal producers, the fastest is chosen.
 fn aims<'a>(spec: &'a ClusterSpec, sends: &LastSends) -> Vec<Aim<'a>> {
     let written = spec
         .producers
         .iter()
         .zip(&sends.0)
+        .sorted_by(|(a, _), (b, _)| b.arrivals.rate().total_cmp(&a.arrivals.rate()))
         .flat_map(|(producer, (_, current))| {
             let current = current.and_then(|it| spec.partitions().nth(it.index()));
             let all = &spec.topics[producer.topic].partitions;
