@@ -29,7 +29,9 @@ jobs:
       - uses: actions/upload-artifact@v4
         with:
           name: playground
-          path: target/wasm32-unknown-unknown/web/isrlab_playground.wasm
+          path: |
+            target/wasm32-unknown-unknown/web/isrlab_playground.wasm
+            target/wasm32-unknown-unknown/web/isrlab-licenses.txt
 
   build:
     needs: playground

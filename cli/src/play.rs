@@ -18,6 +18,8 @@ use crate::scenario::{ScenarioArgs, apply, print_notes};
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The file name of the simulator's WebAssembly build.
 const MODULE: &str = "isrlab_playground.wasm";
+/// The licence notices of its dependencies, which are in the same folder.
+const NOTICES: &str = "isrlab-licenses.txt";
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -160,11 +162,21 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
         ))
     })?;
     std::fs::create_dir_all(folder).map_err(RunError::io("create folder", folder))?;
-    let files: [(&str, &[u8]); 3] = [
+    let mut files: Vec<(&str, &[u8])> = vec![
         ("isrlab.wasm", &module),
         ("worker.js", WORKER.as_bytes()),
         ("index.html", page.as_bytes()),
     ];
+    let notices_path = path.with_file_name(NOTICES);
+    let notices = std::fs::read(&notices_path);
+    match &notices {
+        Ok(notices) => files.push((NOTICES, notices)),
+        Err(_) => output::note(&format!(
+            "note: the site lacks licence notices; before you publish it, run \
+             `python3 .ci/notices.py {}` in a clone, and export it again",
+            notices_path.display()
+        )),
+    }
     for (name, content) in files {
         crate::paths::check_output(&folder.join(name))?;
         AtomicFile::write(&folder.join(name), content)?;

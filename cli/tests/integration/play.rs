@@ -101,6 +101,17 @@ fn the_server_responds_after_a_half_close_and_refuses_other_methods() {
 }
 
 #[test]
+fn a_site_gets_the_licence_notices_of_its_module() {
+    let lab = Lab::new();
+    lab.write("module.wasm", "");
+    let export = "isrlab play --export site --module module.wasm";
+    lab.run_line(export).err_has("lacks licence notices");
+    lab.write("isrlab-licenses.txt", "MIT");
+    lab.run_line(export).code(0);
+    assert_eq!(lab.read("site/isrlab-licenses.txt"), "MIT");
+}
+
+#[test]
 fn a_missing_module_is_explained() {
     let lab = Lab::new();
     let got = lab
