@@ -42,7 +42,7 @@ impl Run {
                 .collect(),
             checks,
             not_validated: unvalidated::parts(&cell.spec, &summary),
-            not_simulated: unvalidated::not_simulated(&summary),
+            not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
             files: Vec::new(),
         };
         Run { record, summary }

@@ -19,22 +19,45 @@ const USE_MIN: f64 = 0.1;
 const REPLICAS_MAX: usize = 600;
 const HANDOVER: &str = "the number of records lost in a handover";
 
-/// Returns the behaviour of Kafka that would have changed the run's results, and that is not
+/// Returns the behaviour of Kafka that could have changed the run's results, and that is not
 /// simulated. Each entry is a noun phrase, followed by sentences that explain it.
-pub(crate) fn not_simulated(summary: &RunSummary) -> BTreeSet<String> {
-    let flush = "the failure of a mirror's offset flush. Before Kafka 3.0.1, a flush needs every \
-        record in flight acknowledged within offset.flush.timeout.ms (KAFKA-12226), and that did not \
-        happen here. A real mirror can have a higher lag by the formula flushed, and copy more \
-        records again after a restart.";
-    BTreeSet::from_iter(summary.lag.has_failed_flush.then(|| flush.to_owned()))
+pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
+    let fetcher = "the wait for a fetcher to stop. Before Kafka 1.1, a follower of a silent leader \
+        can block until its fetch times out, by default after 30 s (KAFKA-6051). It announces the \
+        new leader only then, so a real failover can take that long.";
+    let applies = spec.profile.waits_for_fetchers()
+        && summary.leader_changes > 0
+        && started_faults(spec, summary).any(|it| silences_broker(spec, &it.effect));
+    BTreeSet::from_iter(applies.then(|| fetcher.to_owned()))
+}
+
+fn started_faults<'a>(
+    spec: &'a ClusterSpec,
+    summary: &RunSummary,
+) -> impl Iterator<Item = &'a FaultSpec> {
+    let faults = spec.faults.iter().zip(&summary.exercised.faults);
+    faults.filter_map(|(fault, (_, count))| (*count > 0).then_some(fault))
+}
+
+/// Whether a broker stops responding to another, without closing their connection.
+fn silences_broker(spec: &ClusterSpec, effect: &Effect) -> bool {
+    match effect {
+        Effect::Brokers(
+            _,
+            BrokerFault::Pause(_) | BrokerFault::Stop(spec::Stop::PowerLoss(_), _),
+        ) => true,
+        Effect::Links(links, impairment, _) if impairment.is_cut() => {
+            let brokers = || spec.brokers.iter().map(|it| Node::Broker(it.id));
+            brokers().any(|a| brokers().any(|b| links.directions([&a, &b]).contains(&true)))
+        }
+        _ => false,
+    }
 }
 
 /// Returns the parts that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
     use {BrokerFault::*, Command::*, PartitionAction::*};
-    let faults = spec.faults.iter().zip(&summary.exercised.faults);
-    let faults =
-        Vec::from_iter(faults.filter_map(|(fault, (_, count))| (*count > 0).then_some(fault)));
+    let faults = Vec::from_iter(started_faults(spec, summary));
     let resources = summary.resources.iter().filter(|it| it.peak >= USE_MIN);
     let resources = resources.filter_map(|it| match it.resource {
         Resource::Disk(_) => Some("disks"),
@@ -79,7 +102,7 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
         Effect::Admin(
             Elect(_, ManualElection::Unclean) | CancelReassignment(_) | SetMinIsr(..),
         )
-        | Effect::Links(_, Impairment::Stall | Impairment::Delay(_), _)
+        | Effect::Links(_, Impairment::Stall | Impairment::Drop | Impairment::Delay(_), _)
         | Effect::Partition(_, DeleteRecords | EmptyIsrChange)
         | Effect::Controller(..)
         | Effect::Restarts(..)

@@ -5,11 +5,18 @@ use std::sync::LazyLock;
 
 use crate::schema::SchemaNode;
 
+/// The words of a file, each with the owners in its sections' headers.
+type Owners = BTreeMap<&'static str, Vec<&'static str>>;
+
 /// Each name with its owners: `broker`, `topic`, `group`, `producer`, `consumer` or `librdkafka`.
-static SETTINGS: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
-    let lines = include_str!("kafka_settings.txt").lines();
-    let lines = lines.filter(|line| !line.starts_with('#'));
-    let (mut settings, mut owner) = (BTreeMap::<_, Vec<_>>::new(), "");
+static SETTINGS: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("kafka_settings.txt")));
+
+/// `NAME=DEFAULT` of each setting that could change a result, and that is not simulated.
+static FIXED: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("fixed_settings.txt")));
+
+fn parse(text: &'static str) -> Owners {
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    let (mut settings, mut owner) = (Owners::new(), "");
     for word in lines.flat_map(str::split_whitespace) {
         match word.strip_prefix('[') {
             Some(section) => owner = section.trim_end_matches(']'),
@@ -17,7 +24,7 @@ static SETTINGS: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
         }
     }
     settings
-});
+}
 
 pub(crate) fn setting_names() -> impl Iterator<Item = &'static str> {
     SETTINGS.keys().copied()
@@ -44,29 +51,33 @@ pub(crate) fn is_not_simulated(name: &str) -> bool {
     is_setting(name) && SchemaNode::tables().all(|table| table.key(name).is_none())
 }
 
-/// Java's `Long.MAX_VALUE`.
-const NEVER: &str = "9223372036854775807";
-
-/// The defaults of the settings that could change a result, and that a scenario cannot change.
-/// They come from Kafka's `KafkaConfig` and `LogConfig`, and from librdkafka's `CONFIGURATION.md`.
-const FIXED_DEFAULTS: [(&str, &str); 14] = [
-    ("batch.num.messages", "10000"),
-    ("controlled.shutdown.enable", "true"),
-    ("default.replication.factor", "1"),
-    ("eligible.leader.replicas.enable", "false"),
-    ("flush.messages", NEVER),
-    ("flush.ms", NEVER),
-    ("log.flush.interval.messages", NEVER),
-    ("log.flush.interval.ms", NEVER),
-    ("queue.buffering.max.kbytes", "1048576"),
-    ("queue.buffering.max.messages", "100000"),
-    ("replica.selector.class", ""),
-    ("replica.socket.timeout.ms", "30000"),
-    ("socket.timeout.ms", "60000"),
-    ("unclean.leader.election.interval.ms", "300000"),
-];
-
 /// Returns the default of a setting that could change a result, and that is not simulated.
-pub(crate) fn fixed_default(name: &str) -> Option<&'static str> {
-    Some(FIXED_DEFAULTS.iter().find(|it| it.0 == name)?.1)
+/// `owner` is a section of `fixed_settings.txt`, which also describes the format.
+pub(crate) fn fixed_default(owner: &str, name: &str) -> Option<&'static str> {
+    let mut owned = FIXED.iter().filter(|(_, owners)| owners.contains(&owner));
+    owned.find_map(|(line, _)| line.strip_prefix(name)?.strip_prefix('='))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_fixed_setting_exists_and_is_not_simulated() {
+        for (line, owners) in FIXED.iter() {
+            let (name, _) = line.split_once('=').unwrap();
+            for &owner in owners {
+                let (exists, table) = match owner {
+                    "broker" => (is_setting_of(owner, name), "settings"),
+                    "connect" => (is_connect_setting(name), "mirror"),
+                    "librdkafka" => (is_setting_of("producer", name), "producer"),
+                    _ => (is_setting_of(owner, name), owner),
+                };
+                // Our `client.rack` only places the client.
+                let is_key =
+                    SchemaNode::section(table).key(name).is_some() && name != "client.rack";
+                assert!(exists && !is_key, "{owner}: {name}");
+            }
+        }
+    }
 }

@@ -11,7 +11,7 @@ use crate::build::supported::{has_effect, has_setting};
 use crate::file::{Mirror, ScenarioFile, Settings};
 use crate::layer::{Layer, LayerKind};
 use crate::properties::{
-    CLIENTS, UnusedSetting, client_names, concerns_replication, profile_names,
+    CLIENTS, UNPLACED, UnusedSetting, client_names, concerns_replication, profile_names,
 };
 use crate::scenario::Scenario;
 use crate::schema::{SchemaNode, literal_default};
@@ -52,12 +52,16 @@ impl Scenario {
     /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
+        unused.retain(|it| it.reason != UNPLACED || self.file().voters.is_empty());
         // The owner of an ambiguous setting does not matter if the clients already have its value.
         unused.retain(|it| {
             let layers = self.input.properties.client_layers(it, self.file());
             layers.is_none_or(|layers| !self.runs_like(self.layers_with(layers)))
         });
         for cell in self.sample_cells(axes) {
+            let profiles = cell.selected().iter();
+            let specs = profiles.filter_map(|it| cell.cluster_spec(it).ok());
+            unused.extend(self.input.properties.other_recovery(specs));
             // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
             let is_spelt_out = |name: &str| {
                 cell.blueprint.properties.iter().any(|it| it == name) && cell.has_default(name)
@@ -204,6 +208,12 @@ impl Scenario {
             notes.push(format!(
                 "the load is coarse: up to {factor} sends become one; for an exact run, add --set load.scale=1"
             ));
+        }
+        let has_zookeeper = |it: &Profile| it.controller.has_zookeeper();
+        if !file.voters.is_empty()
+            && let Some(names) = profile_names(self.selected(), has_zookeeper)
+        {
+            notes.push(format!("controller.voters has no effect under {names}"));
         }
         let has_period = file.settings.iter().any(|it| it.has("isr.check.period"));
         for rule in file

@@ -187,32 +187,24 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
 }
 
 #[test]
-fn only_runs_that_use_a_flush_that_would_fail_say_so() {
+fn only_old_brokers_that_replace_a_silent_leader_get_a_note() {
     let lab = lab();
-    lab.write(
-        "m.toml",
-        include_str!("../../../scenarios/tests/cases/lag/mirror-flush-times-out.toml"),
-    );
-    // The first flush is at 60 s. The mirror copies 390 kB/s, so 24 MB take 62 s, and 27 MB take 69 s.
-    for (options, would_fail) in [
+    let text = include_str!("../../../scenarios/tests/cases/failover/fetcher-blocks-failover.toml");
+    lab.write("m.toml", text);
+    for (options, has_note) in [
         ("", true),
-        ("--profile kafka-3.0", false),
-        ("--set topic.orders.size=27MB", true),
-        ("--set topic.orders.size=24MB", false),
-        ("--set topic.orders.size=24MB --set fault.kill.at=61s", true),
-        ("--duration 30s --set fault.kill.at=10s", false),
-        (
-            "--duration 30s --set fault.kill.at=28s --set fault.kill.kind=mirror-restart",
-            true,
-        ),
+        ("--set fault.gone.kind=pause --set fault.gone.for=20s", true),
+        ("--profile kafka-1.1", false),
+        ("--set fault.gone.kind=crash", false),
+        ("--set fault.gone.broker=2", false),
     ] {
         let line = format!("isrlab replay m.toml --format json --no-files {options}");
         let json = lab.run_line(&line).json();
-        assert_eq!(json["not_simulated"].is_array(), would_fail, "{options}");
+        assert_eq!(json["not_simulated"].is_array(), has_note, "{options}");
     }
     lab.run_line("isrlab replay m.toml --no-files")
         .code(0)
-        .out_has("Not simulated: the failure of a mirror's offset flush");
+        .out_has("Not simulated: the wait for a fetcher to stop");
 }
 
 #[test]

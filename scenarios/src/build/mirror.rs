@@ -143,6 +143,7 @@ pub(super) fn build(
         source_latency: table.source_latency.map_or(latency, Into::into),
         poll_interval: or_millis(table.poll_interval, 0),
         flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
+        flush_timeout: or_millis(table.offset_flush_timeout_ms, 5_000),
         sample_interval: or_millis(table.lag_refresh_interval, 15_000),
         lro_time_to_live: table.last_replicated_offset_ttl.map(Into::into),
         source_recreated: table.source_recreated.map(Duration::time),

@@ -58,6 +58,12 @@ pub struct Mirror {
     /// A restarted task continues from there. Default: `"1m"`.
     #[serde(rename = "offset.flush.interval.ms")]
     pub offset_flush_interval_ms: Option<Millis>,
+    /// How long a flush waits for the records in flight.
+    ///
+    /// Before Kafka 3.0.1, it stores nothing if that takes longer (KAFKA-12226). Later versions
+    /// wait only when the task stops. Default: `"5s"`.
+    #[serde(rename = "offset.flush.timeout.ms")]
+    pub offset_flush_timeout_ms: Option<Millis>,
     /// How often the formula `end-offsets` asks for the end offset (KIP-971). Default: `"15s"`.
     #[serde(rename = "replication.record.lag.metric.refresh.interval")]
     pub lag_refresh_interval: Option<NonZeroDuration>,

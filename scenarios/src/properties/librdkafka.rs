@@ -23,13 +23,6 @@ pub(super) const NAMES: [(&str, &str); 15] = [
     ("socket.send.buffer.bytes", "send.buffer.bytes"),
 ];
 
-/// Its limits on batches, queues and requests that have no equivalent in the Java clients.
-pub(super) const LIMITS: [&str; 3] = [
-    "batch.num.messages",
-    "queue.buffering.max.",
-    "socket.timeout.ms",
-];
-
 fn bare(entry: &Entry) -> &str {
     split_client(&entry.name).map_or(&entry.name, |(_, name)| name)
 }

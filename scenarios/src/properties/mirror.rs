@@ -8,14 +8,14 @@ use super::Properties;
 use super::java::Entry;
 use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile};
-use crate::kafka::{is_connect_setting, is_setting};
+use crate::kafka::{fixed_default, is_connect_setting, is_setting, is_setting_of};
 use crate::schema::SchemaNode;
 
 pub(super) const WRONG_PREFIX: &str = "Kafka gives a setting with this prefix to no task of the simulated flow; \
     a connector or an enabled flow takes `consumer.` and `producer.override.`";
 
 pub(super) const TASKS_MAX: &str = "tasks.max";
-const FLUSH_INTERVAL: &str = "offset.flush.interval.ms";
+const FLUSH: &str = "offset.flush.";
 const HEARTBEATS: &str = "emit.heartbeats.enabled";
 const LAG_METRIC: &str = "replication.record.lag.metric.";
 
@@ -48,7 +48,7 @@ impl Reader {
             "source.cluster.",
         ]) {
             Some(Reader::Connector)
-        } else if has(&["offset.storage.", "key.converter", FLUSH_INTERVAL]) {
+        } else if has(&["offset.storage.", "key.converter", FLUSH]) {
             Some(Reader::Worker)
         } else {
             let only_mirrors_read = scenario.consumers.is_empty() && !scenario.mirrors.is_empty();
@@ -109,7 +109,7 @@ fn prefixes(reader: Reader, flow: Option<(&str, &str)>) -> [(Option<String>, &'s
     [
         (&common, TASKS_MAX, TASKS_MAX),
         (&common, LAG_METRIC, LAG_METRIC),
-        (&worker, FLUSH_INTERVAL, FLUSH_INTERVAL),
+        (&worker, FLUSH, FLUSH),
         (&worker, "producer.", Mirror::PRODUCER),
         (&connector, TASKS_MAX, TASKS_MAX),
         (&connector, LAG_METRIC, LAG_METRIC),
@@ -119,6 +119,17 @@ fn prefixes(reader: Reader, flow: Option<(&str, &str)>) -> [(Option<String>, &'s
         (&connector, "source.consumer.", Mirror::CONSUMER),
     ]
     .map(|(scope, name, key)| (scope.clone().map(|scope| scope + name), key))
+}
+
+/// Returns a `name` that ends with a `known` setting, for messages. Any part of its prefix that is
+/// not a word of Connect might be a secret, and becomes `*`.
+fn with_prefix(name: &str, known: &str) -> String {
+    const WORDS: [&str; 6] = [
+        "cluster", "consumer", "override", "producer", "source", "target",
+    ];
+    let words = name[..name.len() - known.len()].split_terminator('.');
+    let words = words.map(|it| if WORDS.contains(&it) { it } else { "*" });
+    words.dedup().chain([known]).join(".")
 }
 
 impl Properties {
@@ -140,43 +151,47 @@ impl Properties {
             &[]
         };
         let flows = enabled_flows(entries, &last);
-        let mut used = BTreeSet::new();
+        let (mut handled, mut used) = (BTreeSet::new(), 0);
         for mirror in mirrors {
             let flow = flows
                 .iter()
                 .find(|it| it.0 == mirror.name)
                 .or(flows.first());
             for (rank, (prefix, start)) in prefixes(reader, flow.copied()).into_iter().enumerate() {
-                for (key, schema) in SchemaNode::section("mirror").keys() {
-                    if let Some((prefix, rest)) = prefix.as_ref().zip(key.strip_prefix(start))
-                        && let Some(Entry { name, value, line }) =
-                            last.get(format!("{prefix}{rest}").as_str())
-                    {
+                let Some(prefix) = prefix else { continue };
+                let (client, _) = start.split_once('.').unwrap_or_default();
+                for Entry { name, value, line } in last.values() {
+                    let Some(rest) = name.strip_prefix(&prefix) else {
+                        continue;
+                    };
+                    let (key, place) = (format!("{start}{rest}"), format!("{file}:{line}"));
+                    if let Some(schema) = SchemaNode::section("mirror").key(&key) {
                         let key = format!("mirror.{}.{key}", mirror.name);
-                        self.insert(
-                            &key,
-                            rank,
-                            value,
-                            schema,
-                            &format!("{file}:{line}"),
-                            scenario,
-                        )?;
-                        used.insert(name);
+                        self.insert(&key, rank, value, schema, &place, scenario)?;
+                        used += 1;
+                    } else if is_setting_of(client, rest) {
+                        used +=
+                            self.check_default(&key, value, fixed_default(client, rest), &place);
+                        self.not_simulated.insert(key);
+                    } else {
+                        continue;
                     }
+                    handled.insert(name);
                 }
             }
         }
-        for Entry { name, value, line } in last.values().filter(|it| !used.contains(&it.name)) {
-            self.add_other(name, value, &format!("{file}:{line}"), !mirrors.is_empty());
+        for Entry { name, value, line } in last.values().filter(|it| !handled.contains(&it.name)) {
+            used += self.add_other(name, value, &format!("{file}:{line}"), !mirrors.is_empty());
         }
-        Ok(used.len())
+        Ok(used)
     }
 
-    /// Records a setting of Connect that no mirror has got.
-    fn add_other(&mut self, name: &str, value: &str, place: &str, has_mirror: bool) {
+    /// Records a setting of Connect that no mirror has got. Returns the same as `check_default`.
+    fn add_other(&mut self, name: &str, value: &str, place: &str, has_mirror: bool) -> usize {
         let is_simulated = |name: &str| {
             let keys = [Mirror::CONSUMER, Mirror::PRODUCER].map(|it| format!("{it}{name}"));
-            [TASKS_MAX, FLUSH_INTERVAL].contains(&name)
+            name == TASKS_MAX
+                || name.starts_with(FLUSH)
                 || keys
                     .iter()
                     .any(|key| SchemaNode::section("mirror").key(key).is_some())
@@ -188,11 +203,6 @@ impl Properties {
             .find(|it| is_setting(it) || is_connect_setting(it))
         {
             Some("clusters" | "enabled" | "connector.class") => {}
-            Some(known @ "exactly.once.source.support")
-                if has_mirror && value.eq_ignore_ascii_case("enabled") =>
-            {
-                self.note_unused(known, place, "transactions are not simulated");
-            }
             Some(known @ "connector.client.config.override.policy")
                 if has_mirror
                     && !value
@@ -203,12 +213,15 @@ impl Properties {
             }
             Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
                 self.not_simulated.insert(known.to_owned());
+                let default = fixed_default("connect", known).filter(|_| has_mirror);
+                return self.check_default(known, value, default, place);
             }
             Some(known) => {
-                self.not_applicable.insert(known.to_owned());
+                let name = with_prefix(name, known);
                 if has_mirror {
-                    self.note_unused(known, place, WRONG_PREFIX);
+                    self.note_unused(&name, place, WRONG_PREFIX);
                 }
+                self.not_applicable.insert(name);
             }
             None => {
                 let bare = ["override.", "producer.", "consumer."]
@@ -217,5 +230,6 @@ impl Properties {
                 self.add_unknown(bare.map_or(name, |it| it.1), place);
             }
         }
+        0
     }
 }

@@ -7,6 +7,7 @@ mod export;
 mod java;
 mod librdkafka;
 mod mirror;
+mod quorum;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,13 +15,15 @@ use std::path::Path;
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use java::Entry;
 use mirror::Reader;
+pub(crate) use quorum::UNPLACED;
 pub(crate) use yaml::looks_like_yaml;
 
 use crate::diagnostic::LoadError;
-use crate::file::{ScenarioFile, Topic, parse_size};
+use crate::file::{ClientLibrary, ScenarioFile, Topic, parse_size};
 use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::layer::{Layer, LayerKind};
 use crate::read::read_bytes;
@@ -58,6 +61,8 @@ const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "r
 const ENV_FILE_HELP: &str =
     "`env_file` is not read; pass the output of `docker compose config` instead";
 
+const RECOVERY: &str = "metadata.recovery.strategy";
+
 const MISSPELT: &str = "its name is misspelt";
 const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
 
@@ -76,13 +81,9 @@ pub(crate) fn concerns_replication(name: &str) -> bool {
         .any(|prefix| name.starts_with(prefix))
 }
 
-fn could_change_result(name: &str) -> bool {
-    concerns_replication(name) || librdkafka::LIMITS.iter().any(|it| name.starts_with(it))
-}
-
-/// Whether a setting that is not simulated has its default. The file means the same without it.
-fn is_fixed_default(name: &str, value: &str) -> bool {
-    fixed_default(name).is_some_and(|default| default.eq_ignore_ascii_case(value))
+/// Whether a value equals a default in the format of `fixed_settings.txt`.
+fn is_default(default: &str, value: &str) -> bool {
+    default.split('|').any(|it| it.eq_ignore_ascii_case(value))
 }
 
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
@@ -150,8 +151,11 @@ pub(crate) struct Properties {
     file_notes: Vec<String>,
     /// The file that decided `has_zookeeper`.
     controller_file: String,
+    controllers: quorum::Controllers,
     /// Whether the producer's settings have a name that only librdkafka has.
     has_librdkafka: bool,
+    /// Whether a producer's `metadata.recovery.strategy` is `rebootstrap`, and its `FILE:LINE`.
+    recovery: Option<(bool, String)>,
 }
 
 impl Properties {
@@ -192,7 +196,7 @@ impl Properties {
         is_overridden: impl Fn(&Layer) -> bool,
         is_ignored: impl Fn(&str) -> bool,
     ) -> Vec<String> {
-        if self.simulated.is_empty() {
+        if self.simulated.is_empty() && self.not_simulated.is_empty() {
             return Vec::new();
         }
         let layers = self.simulated.values().flat_map(|it| &it.layers);
@@ -229,6 +233,20 @@ impl Properties {
             .other_controller(profiles)
             .filter(|_| !profiles.iter().any(fits));
         self.unused.iter().cloned().chain(controller)
+    }
+
+    /// Reports `metadata.recovery.strategy` if a producer's version has the other default (KIP-1102).
+    pub(crate) fn other_recovery(
+        &self,
+        specs: impl Iterator<Item = ClusterSpec>,
+    ) -> Option<UnusedSetting> {
+        let (rebootstraps, place) = self.recovery.as_ref()?;
+        let reason = "it is not simulated, and differs from its default (rebootstrap; none before client 4.0)";
+        specs
+            .flat_map(|spec| spec.producers)
+            .map(|producer| producer.settings.rules)
+            .any(|rules| (rules.rebootstrap || rules.is_librdkafka) != *rebootstraps)
+            .then(|| UnusedSetting::new(RECOVERY, place, reason))
     }
 
     /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
@@ -282,11 +300,15 @@ impl Properties {
             || looks_like_yaml(text);
         let mut used = 0;
         let mut has_env_file = false;
+        let mut has_only_other_topics = false;
         let had_zookeeper = self.has_zookeeper;
         let mut sections = if is_yaml {
             let found = yaml::find(text)
                 .map_err(|error| LoadError::in_file(&file, error.to_string(), None))?;
             has_env_file = found.has_env_file;
+            let is_own = |name: &str| scenario.topics.iter().any(|it| it.name == name);
+            has_only_other_topics =
+                !found.topics.is_empty() && !found.topics.iter().any(|it| is_own(&it.0));
             used += self.add_resources(&found, &file, scenario)?;
             found.sections
         } else {
@@ -333,6 +355,8 @@ impl Properties {
         }
         let help = if has_env_file {
             ENV_FILE_HELP
+        } else if has_only_other_topics {
+            "no topic of the scenario has the name of a topic in this file; rename the scenario's topic"
         } else if self
             .unused
             .iter()
@@ -368,6 +392,10 @@ impl Properties {
             format!("{file}:{line}: `version` is not read; --profile selects the version of Kafka")
         }));
         let mut used = self.add_topics(&found.topics, file, scenario)?;
+        for pool in &found.pools {
+            self.controllers.add_pool(pool, file);
+            used += 1;
+        }
         for (reader, entries) in &found.connect {
             used += self.add_connect(*reader, entries, file, scenario)?;
         }
@@ -384,10 +412,11 @@ impl Properties {
         // The last value counts, as in Kafka.
         let last = BTreeMap::from_iter(entries.iter().map(|entry| (entry.name.as_str(), entry)));
         let readers = readers(&Vec::from_iter(last.keys().copied()));
+        let mut used = 0;
         if readers == [BROKER] {
             self.record_controller(&last);
+            used += usize::from(self.controllers.add_node(&last, file));
         }
-        let mut used = 0;
         for entry in entries
             .iter()
             .filter(|it| std::ptr::eq(last[it.name.as_str()], *it))
@@ -403,11 +432,6 @@ impl Properties {
                 _ if is_only_in_settings(&entry.name) => (vec![BROKER], entry.name.as_str()),
                 _ => (readers.clone(), entry.name.as_str()),
             };
-            if is_fixed_default(name, &entry.value) {
-                self.not_simulated.insert(name.to_owned());
-                used += 1;
-                continue;
-            }
             owners.retain(|&owner| match owner {
                 BROKER => is_broker_setting(name) || is_settings_key(name),
                 client => is_setting_of(client, name) && !client_names(scenario, client).is_empty(),
@@ -421,31 +445,34 @@ impl Properties {
                 );
                 continue;
             }
-            let before = used;
+            let mut is_simulated = false;
             for owner in owners {
                 let section = if owner == BROKER { "settings" } else { owner };
-                // In Kafka this selects a follower to fetch from, which is not simulated.
-                let schema = SchemaNode::section(section).key(name);
-                if let Some(schema) = schema.filter(|_| name != "client.rack") {
+                let applies = match name {
+                    // In Kafka this selects a follower to fetch from, which is not simulated.
+                    "client.rack" => false,
+                    "socket.timeout.ms" => self.is_librdkafka(scenario),
+                    _ => true,
+                };
+                if let Some(schema) = SchemaNode::section(section).key(name).filter(|_| applies) {
                     let key = format!("{section}.{name}");
                     self.insert(&key, 0, &entry.value, schema, &place, scenario)?;
+                    is_simulated = true;
                     used += 1;
+                } else {
+                    let default = self.default_of(owner, name, scenario);
+                    used += self.check_default(name, &entry.value, default, &place);
                 }
             }
-            if used == before {
+            if !is_simulated {
                 self.not_simulated.insert(name.to_owned());
-                if name != "default.replication.factor" {
-                    self.add_unused(name, &place, "it is not simulated");
-                } else if !scenario
-                    .topics
-                    .iter()
-                    .all(|topic| has_factor(topic, &entry.value))
-                {
-                    self.add_unused(
-                        name,
-                        &place,
-                        "a topic of the scenario has another number of replicas",
-                    );
+            }
+            if name == "default.replication.factor" {
+                used += 1;
+                let fits = |topic| has_factor(topic, &entry.value);
+                if entry.value != "1" && !scenario.topics.iter().all(fits) {
+                    let reason = "a topic of the scenario has another number of replicas";
+                    self.add_unused(name, &place, reason);
                 }
             }
         }
@@ -471,14 +498,12 @@ impl Properties {
                 let schema = SchemaNode::section("topic")
                     .key(name)
                     .filter(|_| !name.ends_with(".throttled.replicas"));
+                let default = fixed_default("topic", name);
                 if !is_setting(name) && schema.is_none() {
                     self.add_unknown(name, &place);
-                } else if is_fixed_default(name, value) {
-                    self.not_simulated.insert(name.clone());
-                    used += 1;
                 } else if !scenario.topics.iter().any(|own| own.name == *topic) {
                     self.not_applicable.insert(name.clone());
-                    if !is_complete {
+                    if !is_complete && !default.is_some_and(|it| is_default(it, value)) {
                         self.add_unused(name, &place, "the scenario has no topic of this name");
                     }
                 } else if let Some(schema) = schema {
@@ -487,11 +512,49 @@ impl Properties {
                     used += 1;
                 } else {
                     self.not_simulated.insert(name.clone());
-                    self.add_unused(name, &place, "it is not simulated for a single topic");
+                    used += self.check_default(name, value, default, &place);
+                    if default.is_none() {
+                        self.add_unused(name, &place, "it is not simulated for a single topic");
+                    }
                 }
             }
         }
         Ok(used)
+    }
+
+    /// Returns [`fixed_default`] for a broker or client. That of a producer depends on its library.
+    fn default_of(&self, owner: &str, name: &str, scenario: &ScenarioFile) -> Option<&'static str> {
+        fixed_default("librdkafka", name)
+            .filter(|_| owner == "producer" && self.is_librdkafka(scenario))
+            .or(fixed_default(owner, name))
+    }
+
+    /// Whether all producers use librdkafka.
+    fn is_librdkafka(&self, scenario: &ScenarioFile) -> bool {
+        let mut libraries = scenario.producers.iter().map(|it| it.client_library);
+        self.has_librdkafka || libraries.all(|it| it == Some(ClientLibrary::Librdkafka))
+    }
+
+    /// Records a setting that is not simulated as unused, if it differs from its [`fixed_default`].
+    /// Returns 1 if it has one, because its file then matters to the result, and else 0.
+    fn check_default(
+        &mut self,
+        name: &str,
+        value: &str,
+        default: Option<&str>,
+        place: &str,
+    ) -> usize {
+        if let Some(default) = default.filter(|it| !is_default(it, value)) {
+            let shown = default.split('|').next().filter(|it| !it.is_empty());
+            let reason = format!(
+                "it is not simulated, and differs from its default ({})",
+                shown.unwrap_or("not set")
+            );
+            self.unused.push(UnusedSetting::new(name, place, &reason));
+        } else if default.is_some() && name.ends_with(RECOVERY) {
+            self.recovery = Some((value.eq_ignore_ascii_case("rebootstrap"), place.to_owned()));
+        }
+        usize::from(default.is_some())
     }
 
     /// Records an unused setting, with a note for the user.
@@ -500,9 +563,9 @@ impl Properties {
         self.unused.push(UnusedSetting::new(name, place, reason));
     }
 
-    /// Records an unused setting if it could change the result.
+    /// Records an unused setting if it decides about losses and outages.
     fn add_unused(&mut self, name: &str, place: &str, reason: &str) {
-        if could_change_result(name) {
+        if concerns_replication(name) {
             self.unused.push(UnusedSetting::new(name, place, reason));
         }
     }
@@ -807,11 +870,10 @@ mod tests {
 
     #[test]
     fn each_setting_that_could_be_unused_has_a_default() {
-        let is_alias = |name| librdkafka::NAMES.iter().any(|it| it.0 == name);
-        for name in setting_names() {
-            let needs_default =
-                is_not_simulated(name) && could_change_result(name) && !is_alias(name);
-            assert_eq!(fixed_default(name).is_some(), needs_default, "{name}");
+        let names = setting_names().filter(|it| is_not_simulated(it) && concerns_replication(it));
+        for name in names.filter(|&it| it != "default.replication.factor") {
+            let default = fixed_default(BROKER, name).or(fixed_default("topic", name));
+            assert!(default.is_some(), "{name}");
         }
     }
 }

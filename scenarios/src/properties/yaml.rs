@@ -44,6 +44,18 @@ pub(super) struct Found {
     pub has_env_file: bool,
     /// The line of `spec.kafka.version` in a Strimzi resource.
     pub version_line: Option<usize>,
+    pub pools: Vec<Pool>,
+}
+
+/// Nodes with the role `controller`: a `KafkaNodePool` of Strimzi, or `controller` in Bitnami's chart.
+#[derive(Clone, Debug)]
+pub(super) struct Pool {
+    pub name: String,
+    /// The number of nodes; `None` if it is not valid.
+    pub size: Option<u8>,
+    /// They are also brokers.
+    pub is_combined: bool,
+    pub line: usize,
 }
 
 enum Value {
@@ -225,6 +237,33 @@ impl Node {
         )
     }
 
+    /// Reads the controllers of a resource, or of a chart whose values are below `key`.
+    fn as_pool(&self, key: &str) -> Option<Pool> {
+        let (size, is_combined) = if self.text_at("kind") == Some("KafkaNodePool") {
+            let spec = self.get("spec")?;
+            let has_role = |role| spec.elements("roles").any(|it| it.text() == Some(role));
+            (
+                spec.get("replicas").filter(|_| has_role("controller"))?,
+                has_role("broker"),
+            )
+        } else {
+            let is_chart = key == "kafka" || key.is_empty() && self.get("kafka").is_none();
+            let nodes = self.get("controller").filter(|_| is_chart)?;
+            (
+                nodes.get("replicaCount")?,
+                nodes.text_at("controllerOnly") != Some("true"),
+            )
+        };
+        let name = self.get("metadata").and_then(|it| it.text_at("name"));
+        let pool = Pool {
+            name: name.unwrap_or_default().to_owned(),
+            size: size.text()?.parse().ok(),
+            is_combined,
+            line: size.line,
+        };
+        (pool.size != Some(0)).then_some(pool)
+    }
+
     /// Reads each `--override NAME=VALUE` of a command, unless it only passes on a `KAFKA_*` variable.
     fn overrides(&self, command: &str) -> Vec<Entry> {
         let arguments = command.split("--override").skip(1);
@@ -249,7 +288,10 @@ impl Node {
                 .map(|_| true)
                 .or(is_whole.then_some(false));
         }
-        let is_enabled = |key| self.get(key).and_then(|it| it.text_at("enabled")) == Some("true");
+        // Helm gives a subchart only the values below its name.
+        let decides = |it: &&Node| it.get("kraft").or(it.get("zookeeper")).is_some();
+        let chart = self.get("kafka").filter(decides).unwrap_or(self);
+        let is_enabled = |key| chart.get(key).and_then(|it| it.text_at("enabled")) == Some("true");
         is_enabled("zookeeper")
             .then_some(true)
             .or(is_enabled("kraft").then_some(false))
@@ -369,6 +411,7 @@ impl Found {
                     _ => {}
                 }
                 self.has_zookeeper = self.has_zookeeper.or(node.has_zookeeper());
+                self.pools.extend(node.as_pool(key));
                 let is_kafka = |name: &str| name.contains("kafka") || name.contains("broker");
                 let may_be_broker = is_kafka(key)
                     || node
@@ -376,12 +419,17 @@ impl Found {
                         .map_or(!children.contains_key("build"), is_kafka);
                 self.has_env_file |= may_be_broker && children.contains_key("env_file");
                 for (key, child) in children {
+                    let had_zookeeper = self.has_zookeeper;
                     match key.as_str() {
                         // Compose ignores `x-` keys. They hold anchors, which services may override.
                         key if key.starts_with("x-") || SKIPPED_KEYS.contains(&key) => {}
                         "producer" => self.visit(child, key, "producer."),
                         "consumer" => self.visit(child, key, "consumer."),
                         _ => self.visit(child, key, prefix),
+                    }
+                    // A chart beside Kafka's may have its own ZooKeeper.
+                    if key != "kafka" && children.contains_key("kafka") {
+                        self.has_zookeeper = had_zookeeper;
                     }
                 }
                 let entry = |(name, child): (&String, &Rc<Node>)| {

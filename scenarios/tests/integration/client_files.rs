@@ -38,6 +38,7 @@ fn the_more_specific_prefix_wins() {
     for (key, names) in [
         ("tasks.max", "tasks.max A->B.tasks.max"),
         ("offset.flush.interval.ms", "B.offset.flush.interval.ms"),
+        ("offset.flush.timeout.ms", "B.offset.flush.timeout.ms"),
         (
             "producer.override.retries",
             "B.producer.retries A->B.producer.override.retries",
@@ -65,15 +66,28 @@ fn the_more_specific_prefix_wins() {
 #[test]
 fn a_prefix_without_effect_is_reported() {
     for (name, meant) in [
-        ("producer.batch.size", "batch.size"),
-        ("producer.override.batch.size", "batch.size"),
-        ("A.producer.batch.size", "batch.size"),
-        ("A->B.producer.batch.size", "batch.size"),
-        ("A->B.target.producer.batch.size", "batch.size"),
-        ("B->A.producer.override.batch.size", "batch.size"),
+        ("producer.batch.size", "producer.batch.size"),
+        (
+            "producer.override.batch.size",
+            "producer.override.batch.size",
+        ),
+        ("A.producer.batch.size", "*.producer.batch.size"),
+        ("A->B.producer.batch.size", "*.producer.batch.size"),
+        (
+            "A->B.target.producer.batch.size",
+            "*.target.producer.batch.size",
+        ),
+        (
+            "B->A.producer.override.batch.size",
+            "*.producer.override.batch.size",
+        ),
         ("B.producer.batch.sise", "batch.size"),
-        ("A->B.consumer.override.fetch.min.bytes", "fetch.min.bytes"),
+        (
+            "A->B.consumer.override.fetch.min.bytes",
+            "*.consumer.override.fetch.min.bytes",
+        ),
         ("offset.flush.interval.ms", "offset.flush.interval.ms"),
+        ("hunter2.batch.size", "*.batch.size"),
         ("task.max", "tasks.max"),
     ] {
         let text = format!(
@@ -124,6 +138,10 @@ fn names_and_values_of_librdkafka_are_translated() {
         (
             "acks=1\nmessage.max.bytes=5000",
             "acks=1 max.request.size=5000",
+        ),
+        (
+            "acks=1\nsocket.timeout.ms=9000",
+            "acks=1 socket.timeout.ms=9000",
         ),
         ("acks=1\nsasl.password=hunter2", "acks=1"),
         (
@@ -273,4 +291,82 @@ fn ignored_lines_are_all_listed_and_told_from_used_ones() {
         "meant as min.insync.replicas"
     );
     assert!(scenario.notes(&[]).concat().contains(":20"));
+}
+
+fn unused(text: &str) -> Vec<String> {
+    let unused = read(text).unwrap().unused_settings(&[]);
+    unused.into_iter().map(|it| it.name).collect()
+}
+
+#[test]
+fn a_setting_that_is_not_simulated_must_have_the_default_of_its_owner() {
+    let topic = "kind: KafkaTopic\nspec:\n topicName: t\n config:\n  ";
+    let idle = "connections.max.idle.ms";
+    for (start, name, default, other) in [
+        ("node.id=1\n", idle, "600000", "540000"),
+        ("acks=1\n", idle, "540000", "600000"),
+        ("request.required.acks=1\n", idle, "0", "540000"),
+        ("", "producer.override.reconnect.backoff.ms", "50", "9"),
+        ("", "transactional.id", "", "a"),
+        // Only the producer simulates it.
+        (
+            "acks=1\ngroup.id=a\n",
+            "retry.backoff.max.ms",
+            "1000",
+            "900",
+        ),
+        ("tasks.max=1\n", "errors.tolerance", "NONE", "all"),
+        (topic, "cleanup.policy", "delete", "compact"),
+    ] {
+        assert!(
+            unused(&format!("{start}{name}: {default}")).is_empty(),
+            "{start}{name}"
+        );
+        assert_eq!(unused(&format!("{start}{name}: {other}")), [name]);
+    }
+    for ordinary in [
+        "num.io.threads=4\nnum.network.threads=9\nlog.dirs=/a\nlisteners=SSL://:1\nssl.client.auth=required",
+        "acks=all\nclient.id=a\nkey.serializer=a\nsecurity.protocol=SSL",
+        "fetch.min.bytes=2\ngroup.id=a\nenable.auto.commit=false",
+    ] {
+        assert!(unused(ordinary).is_empty(), "{ordinary}");
+    }
+}
+
+#[test]
+fn the_settings_of_a_connector_are_named_with_their_prefixes() {
+    let text = include_str!("../cases/clients/connector.properties");
+    assert_eq!(unused(text), ["target.cluster.batch.size"]);
+    let notes = read(text).unwrap().notes(&[]).concat();
+    assert!(notes.contains("not simulated: producer.override.receive.buffer.bytes"));
+}
+
+#[test]
+fn only_the_chart_of_kafka_selects_the_controller() {
+    let umbrella = include_str!("../cases/clients/umbrella-values.yaml");
+    let beside = "db:\n  zookeeper: {enabled: true}\nkafka: {numIoThreads: 2}";
+    let own = "kafka:\n  zookeeper: {enabled: true}\n  numIoThreads: 2";
+    let scenario = format!("compare = 'kafka-3.7'\n{SCENARIO}");
+    for (text, count) in [(umbrella, 0), (beside, 0), (own, 1)] {
+        let unused = with_text(&scenario, text).unused_settings(&[]);
+        assert_eq!(unused.len(), count, "{text}");
+    }
+}
+
+#[test]
+fn a_file_for_other_topics_says_so() {
+    let text = include_str!("../cases/clients/other-topic-values.yaml");
+    assert!(read(text).is_err_and(|it| it.contains("no topic of the scenario has the name")));
+}
+
+#[test]
+fn the_default_recovery_strategy_depends_on_the_version() {
+    for (version, expected) in [("3.9", [0, 1]), ("4.0", [1, 0])] {
+        let scenario = format!("compare = 'kafka-{version}'\n{SCENARIO}");
+        let counts = ["none", "rebootstrap"].map(|value| {
+            let text = format!("metadata.recovery.strategy={value}");
+            with_text(&scenario, &text).unused_settings(&[]).len()
+        });
+        assert_eq!(counts, expected, "{version}");
+    }
 }

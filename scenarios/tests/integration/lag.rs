@@ -398,3 +398,31 @@ fn reaching_zero_is_tested_only_once_the_backlog_is_gone() {
     let overloaded = changed("kafka-14112", ", until = \"25s\"", "").unwrap();
     assert_eq!(drained(overloaded), [Drained::NotTested; 4]);
 }
+
+/// The mirror copies 390 records of 1 kB per second, so it ends at 13 s. Its first flush is at 6 s.
+#[test]
+fn an_old_mirror_flushes_only_if_its_records_are_acknowledged_in_time() {
+    let small = "duration=35s timer.phases=fixed topic.orders.size=5MB \
+        mirror.dr.offset.flush.interval.ms=6s fault.kill.at=15s";
+    let small = crate::cases::set(&scenario("mirror-flush-times-out"), small);
+    for (pairs, expected) in [
+        // The flush fails at 11 s, and the next begins at 17 s.
+        ("", 5_000..=5_000),
+        ("fault.kill.at=18s", 0..=0),
+        ("compare=kafka-3.0", 250..=400),
+        ("mirror.dr.offset.flush.timeout.ms=8s", 0..=0),
+        (
+            "mirror.dr.offset.flush.timeout.ms=8s fault.kill.at=10s",
+            3_800..=4_000,
+        ),
+        (
+            "fault.kill.kind=mirror-restart fault.kill.at=5s",
+            3_800..=4_000,
+        ),
+        ("fault.kill.kind=mirror-restart fault.kill.at=9s", 0..=0),
+    ] {
+        let summary = summary(&crate::cases::set(&small, pairs), &mut NoObserver);
+        let duplicated = summary.history.mirrors.duplicated;
+        assert!(expected.contains(&duplicated), "{pairs}: {duplicated}");
+    }
+}

@@ -96,6 +96,8 @@ pub struct MirrorSpec {
     pub poll_interval: SimDuration,
     /// `offset.flush.interval.ms`; above 0.
     pub flush_interval: SimDuration,
+    /// `offset.flush.timeout.ms`; above 0.
+    pub flush_timeout: SimDuration,
     /// `replication.record.lag.metric.refresh.interval` of `end-offsets`; above 0.
     pub sample_interval: SimDuration,
     /// The time to live of the last replicated offset (LRO) under the formula `end-offsets`; `None`

@@ -42,8 +42,6 @@ pub struct LagSummary {
     pub groups: ShareCounts,
     /// By partition index: the records that no mirror reads, although one reads their topic.
     pub unread: BTreeMap<PartitionIndex, i64>,
-    /// Whether a mirror flushed an offset that its version would have failed to flush (KAFKA-12226).
-    pub has_failed_flush: bool,
     /// The first violation of each guarantee by each formula of the user, also while the run settles.
     pub own_violations: Vec<FormulaViolation>,
 }

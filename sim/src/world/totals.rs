@@ -35,7 +35,6 @@ impl Cluster {
         for group in &self.share_groups {
             group.add_counts(&mut summary.lag.groups);
         }
-        summary.lag.has_failed_flush = self.mirrors.iter().any(|it| it.has_failed_flush(now));
         summary.lag.own_violations = self.environment.monitor.own_formula_violations();
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();

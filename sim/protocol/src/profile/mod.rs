@@ -127,7 +127,7 @@ pub struct Profile {
     /// A heartbeat times out after `broker.heartbeat.interval.ms`, and a failed heartbeat or
     /// registration is repeated after the same time (4.0 and later). Earlier brokers wait half a
     /// session timeout for the response, and then back off exponentially.
-    pub(crate) retries_at_heartbeat_interval: bool,
+    pub retries_at_heartbeat_interval: bool,
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
     pub(crate) sends_leader_hints: bool,
@@ -192,6 +192,12 @@ impl Profile {
     /// Returns its name without a custom rule.
     pub fn base_name(&self) -> &'static str {
         self.name
+    }
+
+    /// Whether a real broker finishes a change of leaders only when its idle fetchers have ended
+    /// their requests (`ReplicaManager.becomeLeaderOrFollower` before 1.1, KAFKA-6051).
+    pub fn waits_for_fetchers(&self) -> bool {
+        broker_version(self.name).is_some_and(|version| version < vec![1, 1])
     }
 
     /// Returns the rules of its ISR profile, with the custom one.

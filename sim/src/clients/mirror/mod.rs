@@ -2,14 +2,12 @@
 //! partitions with one consumer, and passes the records to one producer.
 
 mod clients;
-mod flush_watch;
 mod partition;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use self::clients::MirrorClients;
-use self::flush_watch::FlushWatch;
 use self::partition::MirrorPartition;
 use super::RETRY_BACKOFF;
 use super::timer_queue::TimerQueue;
@@ -24,9 +22,8 @@ use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, ProduceError};
 use crate::spec::{ClusterSpec, Effect, MirrorSpec, MirrorStop, Node};
 
-/// The longest wait of a flush or a stopping task for the records in flight: `offset.flush.timeout.ms` and
-/// `task.shutdown.graceful.timeout.ms`.
-const FLUSH_TIMEOUT: SimDuration = SimDuration::from_secs(5);
+/// The longest wait for a stopping task: `task.shutdown.graceful.timeout.ms`.
+const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 
 /// A pending step of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +43,7 @@ enum TaskStep {
     Poll,
     /// The task saves the offsets from which it would resume (`offset.flush.interval.ms`).
     Flush,
+    FlushTimeout,
     StopTimeout,
 }
 
@@ -55,6 +53,7 @@ impl Step {
         match self {
             Step::Task(_, TaskStep::Poll) => "poll",
             Step::Task(_, TaskStep::Flush) => "offset-flush",
+            Step::Task(_, TaskStep::FlushTimeout) => "offset-flush-timeout",
             Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
             Step::SampleSent(_) => "end-offset-asked",
             Step::SampleArrives => "end-offset-read",
@@ -101,10 +100,10 @@ pub(crate) struct MirrorTask {
     /// Whether the scenario has a fault for this mirror, which can revive a failed task.
     may_restart: bool,
     starts_at_end: bool,
-    /// Whether a real flush of this version waits for the records in flight.
+    /// Whether a flush stores nothing until the records in flight are acknowledged.
     flush_waits: bool,
-    flush_watch: FlushWatch,
-    end_of_load: SimTime,
+    /// When the waiting flush fails; `None` if none waits.
+    flush_deadline: Option<SimTime>,
     /// The normal time for one poll, and for sending its records.
     pub cycle: SimDuration,
 }
@@ -156,8 +155,7 @@ impl MirrorTask {
                     .any(|it| matches!(it.effect, Effect::Mirror(index, ..) if index == mirror)),
                 starts_at_end: client.mirror_starts_at_end(),
                 flush_waits: client.mirror_flush_waits(),
-                flush_watch: FlushWatch::default(),
-                end_of_load: cluster.end_of_load(),
+                flush_deadline: None,
                 cycle,
             };
             let actor = format!("mirror {} task {number}", spec.name);
@@ -229,10 +227,9 @@ impl MirrorTask {
         match step {
             Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
             Step::Task(_, TaskStep::Poll) => self.poll(clients),
-            Step::Task(_, TaskStep::Flush) => {
-                self.flush(clients);
-                self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
-            }
+            Step::Task(_, TaskStep::Flush) => self.begin_flush(clients),
+            Step::Task(_, TaskStep::FlushTimeout) if self.flush_deadline != Some(now) => {}
+            Step::Task(_, TaskStep::FlushTimeout) => self.end_flush(now),
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
             Step::SampleSent(next) => {
                 self.timers.add(arrives, Step::SampleArrives);
@@ -337,7 +334,7 @@ impl MirrorTask {
         for callback in clients.producer.take_callbacks() {
             if let Some(error) = callback.error {
                 // A failing task also flushes (`WorkerSourceTask.finalOffsetCommit`).
-                self.flush(clients);
+                self.begin_flush(clients);
                 let phase = match self.phase {
                     Phase::Stopping => Phase::Stopped,
                     _ => Phase::Failed(error),
@@ -346,7 +343,9 @@ impl MirrorTask {
             }
             if let Some(&index) = self.by_target.get(&callback.partition) {
                 self.partitions[index].acknowledge(callback.records, clients);
-                self.flush_watch.on_acknowledged(&self.partitions, now);
+                if self.flush_deadline.is_some() {
+                    self.try_flush(clients);
+                }
             }
         }
         match self.phase {
@@ -361,23 +360,38 @@ impl MirrorTask {
         }
     }
 
-    /// Whether the run has used an offset that a real flush would have failed to store.
-    pub(crate) fn has_failed_flush(&self, now: SimTime) -> bool {
-        self.flush_watch.has_failed(now)
+    /// Chooses the offsets to store, and stores them once their records are acknowledged
+    /// (`WorkerSourceTask.commitOffsets` in 2.8). Only a flush before 3.0.1 has to wait.
+    fn begin_flush(&mut self, clients: &mut MirrorClients<'_>) {
+        for partition in &mut self.partitions {
+            partition.begin_flush(self.flush_waits);
+        }
+        if !self.try_flush(clients) {
+            let deadline = clients.cx.now + self.spec.flush_timeout;
+            self.flush_deadline = Some(deadline);
+            self.set_timer(deadline, TaskStep::FlushTimeout);
+        }
     }
 
-    fn flush(&mut self, clients: &mut MirrorClients<'_>) {
-        // No lag is sampled after the load. Only a restart can then read the flushed offsets.
-        let is_used = clients.cx.now <= self.end_of_load || self.phase == Phase::Stopping;
-        if self.flush_waits && is_used && self.partitions.iter().any(|it| it.needs_flush()) {
-            self.flush_watch.on_flush(&self.partitions, clients.cx.now);
+    /// Stores the offsets of all partitions, or of none. Returns whether it has stored them.
+    fn try_flush(&mut self, clients: &mut MirrorClients<'_>) -> bool {
+        let is_ready = self.partitions.iter().all(MirrorPartition::can_flush);
+        if is_ready {
+            self.partitions.iter_mut().for_each(|it| it.flush(clients));
+            self.end_flush(clients.cx.now);
         }
-        self.partitions.iter_mut().for_each(|it| it.flush(clients));
+        is_ready
+    }
+
+    /// The interval counts from the end of a flush (`SourceTaskOffsetCommitter`).
+    fn end_flush(&mut self, now: SimTime) {
+        self.flush_deadline = None;
+        self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
     }
 
     /// Stops the task until the fault ends. Returns whether that has an effect.
     ///
-    /// A restart of a running task is graceful: it waits up to `FLUSH_TIMEOUT` for the records in
+    /// A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for the records in
     /// flight, and then flushes. Any other stop is immediate and does not flush.
     pub(crate) fn start_fault(&mut self, how: MirrorStop, clients: &mut MirrorClients<'_>) -> bool {
         self.faults += 1;
@@ -386,7 +400,8 @@ impl MirrorTask {
             (MirrorStop::Graceful, Phase::Stopping) => {}
             (MirrorStop::Graceful, _) if self.is_running() => {
                 self.phase = Phase::Stopping;
-                self.set_timer(clients.cx.now + FLUSH_TIMEOUT, TaskStep::StopTimeout);
+                let wait = STOP_TIMEOUT.min(self.spec.flush_timeout);
+                self.set_timer(clients.cx.now + wait, TaskStep::StopTimeout);
                 self.run_callbacks(clients);
             }
             _ => self.end_task(Phase::Stopped, clients),
@@ -400,13 +415,13 @@ impl MirrorTask {
     }
 
     fn finish_stopping(&mut self, clients: &mut MirrorClients<'_>) {
-        self.flush(clients);
+        self.begin_flush(clients);
         self.end_task(Phase::Stopped, clients);
     }
 
-    /// Drops the task's timers and the records that it has not sent yet.
+    /// Drops the task's timers, a waiting flush, and the records that it has not sent yet.
     fn end_task(&mut self, phase: Phase, clients: &mut MirrorClients<'_>) {
-        self.flush_watch.on_task_ended(clients.cx.now);
+        self.flush_deadline = None;
         clients.consumer.pause();
         clients.producer.abort(&mut clients.cx);
         for partition in &mut self.partitions {

@@ -35,6 +35,10 @@ pub(super) struct MirrorPartition {
     record_bytes: Option<u32>,
     /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
+    /// The source offset that the current flush will store.
+    flushing_offset: Option<Offset>,
+    /// That flush waits for the records with lower numbers than this.
+    flushing_end: u64,
     /// The number of the next record that the task sends.
     next_record: u64,
     /// The source has replaced the records in flight that have these numbers.
@@ -62,6 +66,8 @@ impl MirrorPartition {
             is_idle: false,
             record_bytes: spec.record_bytes,
             flushed_offset: None,
+            flushing_offset: None,
+            flushing_end: 0,
             next_record: 0,
             replaced: BTreeSet::new(),
             gaps: Gaps(spec.gap_every),
@@ -199,13 +205,8 @@ impl MirrorPartition {
     }
 
     /// Returns the numbers of the records from the oldest unacknowledged one on.
-    pub(super) fn in_flight(&self) -> Range<u64> {
+    fn in_flight(&self) -> Range<u64> {
         self.next_record - self.task.in_flight() as u64..self.next_record
-    }
-
-    /// Whether a flush would store another offset.
-    pub(super) fn needs_flush(&self) -> bool {
-        self.task.committable() != self.flushed_offset
     }
 
     /// Returns the index of a record among those in flight.
@@ -245,9 +246,21 @@ impl MirrorPartition {
         self.emit(MirrorEvent::MayCommit, clients);
     }
 
+    /// Chooses the last sent offset if the flush `waits`, and else the last that it can store now.
+    pub(super) fn begin_flush(&mut self, waits: bool) {
+        (self.flushing_offset, self.flushing_end) = match self.task.in_flight().checked_sub(1) {
+            Some(last) if waits => (Some(self.task.in_flight_offset(last)), self.next_record),
+            _ => (self.task.committable(), 0),
+        };
+    }
+
+    pub(super) fn can_flush(&self) -> bool {
+        self.in_flight().start >= self.flushing_end
+    }
+
     pub(super) fn flush(&mut self, clients: &mut MirrorClients<'_>) {
         self.emit(MirrorEvent::MayCommit, clients);
-        self.flushed_offset = self.task.committable();
+        self.flushed_offset = self.flushing_offset;
         for meter in &mut self.meters {
             meter.flushed(self.flushed_offset, clients.cx.now.into());
         }
