@@ -148,7 +148,10 @@ impl Playback {
             });
         let failovers = faults
             .clone()
-            .filter(|(fault, _)| matches!(fault.effect, Effect::Controller(..)));
+            .filter(|(fault, _)| matches!(fault.effect, Effect::Controller(..)))
+            .flat_map(|it| it.1)
+            .map(|it| &it.period);
+        let quorum_outages = log.quorum_outages(summary.duration_ns);
         let saturations = log.series.utilisation().into_iter().filter_map(|series| {
             LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
         });
@@ -175,7 +178,7 @@ impl Playback {
             interval: ms(summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             link_states: link_faults.chain(saturations).collect(),
-            controller_outages: windows_ms(failovers.flat_map(|it| it.1).map(|it| &it.period)),
+            controller_outages: windows_ms(failovers.chain(quorum_outages.iter().map(|it| &it.0))),
             losses: losses
                 .map(|it| (ms(it.at.as_nanos()), it.partition, it.records))
                 .collect(),
@@ -299,7 +302,7 @@ impl LinkState {
             to: drawn(to).unwrap_or_else(|| broker_nodes(spec, None)),
             both_ways: *both_ways,
             state: match how {
-                Impairment::Stall => "cut",
+                Impairment::Stall | Impairment::Drop => "cut",
                 Impairment::Delay(_) => "slow",
                 Impairment::Loss(_) => "lossy",
             },

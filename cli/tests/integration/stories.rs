@@ -153,7 +153,7 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
         (
             "evicted-batches",
             [
-                "messages from broker 1 to client app are held back",
+                "messages from broker 1 to client app are blocked",
                 "a retry of batch 10 of app gets a sequence error",
             ],
         ),

@@ -16,6 +16,18 @@ use super::kafka_errors::explain_produce_error;
 use crate::human::{count, counted, duration, ms, time};
 use crate::run_log::{Burst, Occurrence, Outage, PartitionHistory, RunLog, StaleLeader};
 
+/// Says why a broker gave up, without the final full stop; `None` for other changes.
+pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Option<String> {
+    match kind {
+        RegistrationTimedOut => Some(format!(
+            "It could not register within initial.broker.registration.timeout.ms ({})",
+            spec.replication.registration_timeout
+        )),
+        ShutdownTimedOut => Some("No controller approved its shutdown within five minutes".into()),
+        _ => None,
+    }
+}
+
 /// A finished run.
 #[derive(Clone, Copy)]
 pub struct LoggedRun<'a> {
@@ -207,7 +219,7 @@ impl<'a> Causes<'a> {
                 );
                 because(sentence, self.of_unresponsive(at, broker))
             }
-            _ => Vec::new(),
+            _ => Vec::from_iter(explain_timeout(kind, self.run.spec).map(|it| it + ".")),
         }
     }
 
@@ -321,6 +333,12 @@ impl<'a> Causes<'a> {
                     .find(|it| !it.is_empty())
                     .unwrap_or_default(),
             ),
+            (Unavailability::ProducersRetransmit | Unavailability::FollowerRetransmits(_), _) => {
+                vec![
+                    "The network is back, but TCP has doubled its wait after each dropped packet."
+                        .to_owned(),
+                ]
+            }
             (Unavailability::UnderMinIsr, _)
                 if self.run.spec.profile.high_watermark_frozen_below_min_isr =>
             {
@@ -464,7 +482,11 @@ impl<'a> Causes<'a> {
 pub fn blocks_only_acks_all(reason: Option<Unavailability>) -> bool {
     matches!(
         reason,
-        Some(Unavailability::UnderMinIsr | Unavailability::WaitsForFollower(_))
+        Some(
+            Unavailability::UnderMinIsr
+                | Unavailability::WaitsForFollower(_)
+                | Unavailability::FollowerRetransmits(_)
+        )
     )
 }
 
@@ -476,6 +498,10 @@ pub fn describe_outage(reason: Option<Unavailability>) -> String {
         Some(Unavailability::LeaderStopped) => "the leader is not running",
         Some(Unavailability::LeaderPaused) => "the leader is paused",
         Some(Unavailability::LeaderCutOff) => "producers cannot reach the leader",
+        Some(Unavailability::ProducersRetransmit) => "producers wait for TCP to retransmit",
+        Some(Unavailability::FollowerRetransmits(broker)) => {
+            &format!("broker {broker} waits for TCP to retransmit")
+        }
         Some(Unavailability::LeaderNotReady) => "the new leader is not ready yet",
         Some(Unavailability::LeaderSlow) => "the leader is slow",
         Some(Unavailability::UnderMinIsr) => "the ISR is smaller than min.insync.replicas",

@@ -36,7 +36,7 @@ pub(crate) fn describe_fault(
         Partition => {
             let (from, to) = (nodes(&fault.from), nodes(&fault.to));
             match fault.both_ways {
-                Some(false) => format!("messages from {from} to {to} are held back"),
+                Some(false) => format!("messages from {from} to {to} are blocked"),
                 _ => format!("the network separates {from} from {to}"),
             }
         }

@@ -11,6 +11,7 @@ mod step;
 use std::collections::{BTreeMap, BTreeSet};
 
 use causes::Causes;
+pub(crate) use causes::explain_timeout;
 pub use causes::{LoggedRun, blocks_only_acks_all, describe_outage};
 use isrlab_runner::Plan;
 use isrlab_sim::engine::{SimDuration, SimTime};

@@ -6,7 +6,7 @@ use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Batch, BrokerChange, BrokerChangeKind, Cause, Change, Evidence, IsrAuthor, IsrChangeKind,
-    PartitionIndex, Removal, Truncation,
+    PartitionIndex, QuorumState, Removal, Truncation,
 };
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
@@ -193,6 +193,22 @@ impl<'a> Narrator<'a> {
                 }
             }
             Change::Broker(change) => self.broker(at, change),
+            Change::Controller { state, ref voter } => {
+                let (text, tone) = match state {
+                    QuorumState::Active => {
+                        (format!("{voter} is the active controller"), Tone::Neutral)
+                    }
+                    QuorumState::Lost => (
+                        format!("the voters lose their active controller, {voter}"),
+                        Tone::Bad,
+                    ),
+                    QuorumState::NoMajority => (
+                        "the voters lose their majority, so no controller is active".to_owned(),
+                        Tone::Bad,
+                    ),
+                };
+                self.add(at, Major, text).by([Controller]).tone(tone);
+            }
             Change::Election(ref it) => {
                 self.elected.extend(it.to.map(|id| (it.partition, id)));
                 let (text, tone) = match it.to {
@@ -455,6 +471,8 @@ impl<'a> Narrator<'a> {
             ),
             Unfenced => ("is unfenced", Minor, Tone::Good),
             Halted => ("halts", Major, Tone::Bad),
+            RegistrationTimedOut => ("gives up its registration", Major, Tone::Bad),
+            ShutdownTimedOut => ("gives up its controlled shutdown", Major, Tone::Bad),
             Stopped => ("stops", Process, Tone::Bad),
             Paused => ("is paused", Background, Tone::Bad),
             Resumed => ("continues", Process, Tone::Good),

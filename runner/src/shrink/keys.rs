@@ -76,7 +76,15 @@ fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
 fn is_setting(path: &[Step], key: &str) -> bool {
     match path.first() {
         Some(Step::Key(section)) => section != "fault" || key == "for",
-        _ => ["settings", "defects", "broker", "link"].contains(&key),
+        _ => [
+            "settings",
+            "defects",
+            "broker",
+            "link",
+            "partition.packets",
+            "controller.voters",
+        ]
+        .contains(&key),
     }
 }
 

@@ -14,7 +14,9 @@ use super::{
 };
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBroker, Node};
+use crate::file::{
+    BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBroker, Node, Packets,
+};
 
 pub(super) fn build(
     blueprint: &Blueprint,
@@ -147,7 +149,13 @@ impl FaultBuilder<'_> {
             )),
             RollingRestart => Ok(Effect::Restarts(target.unwrap_or_else(all), restart)),
             BrokerReplacement => Ok(Effect::Restarts(named()?, restart)),
-            Partition => Ok(Effect::Links(self.sides()?, Impairment::Stall, length()?)),
+            Partition => {
+                let how = match blueprint.file.partition_packets {
+                    Some(Packets::Held) => Impairment::Stall,
+                    Some(Packets::Dropped) | None => Impairment::Drop,
+                };
+                Ok(Effect::Links(self.sides()?, how, length()?))
+            }
             LinkStall => connections(Impairment::Stall),
             LinkDelay => connections(Impairment::Delay(extra()?)),
             LinkLoss => connections(Impairment::Loss(table.one_in.unwrap_or(100))),

@@ -1,6 +1,7 @@
 //! The `[[fault]]` tables.
 
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::named_enum;
 use isrlab_sim::spec::REPLICAS_MAX;
 pub use isrlab_sim::spec::{FailoverCause, FaultTrigger, MessageKind};
 use schemars::JsonSchema;
@@ -69,7 +70,7 @@ pub struct Fault {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub to: Vec<Node>,
-    /// Whether messages from `to` to `from` are held back, too. Default: `true`.
+    /// Whether messages from `to` to `from` are blocked, too. Default: `true`.
     #[serde(rename = "both.ways")]
     pub both_ways: Option<bool>,
     /// The mirror whose task stops. Default: the only mirror.
@@ -170,5 +171,15 @@ impl Fault {
         if let Some(end) = end {
             self.set_length(end - self.at.0);
         }
+    }
+}
+
+named_enum! {
+    /// What a network partition does to packets.
+    pub enum Packets: "treatment of packets" {
+        /// They are lost, as in a failed switch. TCP sends them again after ever longer waits.
+        Dropped = "dropped",
+        /// They arrive as soon as the fault ends, as behind a proxy that stalls.
+        Held = "held",
     }
 }

@@ -54,8 +54,8 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["how"]))]
     #[schemars(extend("x-clause" = "the controller is down"))]
     ControllerFailover,
-    /// Two groups of nodes cannot reach each other. Messages between them arrive when the fault
-    /// ends.
+    /// Two groups of nodes cannot reach each other. After the fault, each connection waits for TCP
+    /// to retransmit; see `partition.packets`.
     #[schemars(extend("x-requires" = ["for", "from"], "x-allows" = ["to", "both.ways"]))]
     Partition,
     /// Messages sent over the links are held back until the fault ends, and then arrive in order.

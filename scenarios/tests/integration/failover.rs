@@ -235,7 +235,7 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         to: others,
         both_ways: true,
     };
-    assert_eq!(it.effect, Effect::Links(links, Impairment::Stall, length));
+    assert_eq!(it.effect, Effect::Links(links, Impairment::Drop, length));
     let it = fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\"").unwrap();
     assert_eq!(it.effect, Effect::Controller(FailoverCause::Pause, length));
     for (text, wanted) in [

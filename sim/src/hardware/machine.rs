@@ -28,6 +28,8 @@ pub(crate) struct Machine {
     pub resets: Option<BTreeMap<ConnectionId, Message>>,
     /// The links that it does not serve yet after a pause, with their waiting events.
     pub asleep: BTreeMap<ConnectionId, VecDeque<Scheduled>>,
+    /// When the voter in its latest process can first vote; `None` if it has no voter.
+    pub votes_from: Option<SimTime>,
     service_time: Sampler,
     /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
@@ -64,6 +66,7 @@ impl Machine {
             pauses: Vec::new(),
             deferred: VecDeque::new(),
             resets: None,
+            votes_from: None,
             asleep: BTreeMap::new(),
             service_time: sampler(spec.service_time, "service time"),
             disk_delay: SimDuration::ZERO,

@@ -2,7 +2,7 @@
 //!
 //! A `u32` in an event is the index of a producer, consumer, fault or mirror.
 
-use super::network::{MessageId, Network, Peer};
+use super::network::{Channel, MessageId, Network, Peer};
 use crate::protocol::client;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::BrokerTimer;
@@ -16,6 +16,8 @@ pub(crate) enum Scheduled {
     /// A message may have passed the shared resources of its route.
     #[default]
     Transfer,
+    /// TCP sends the dropped packets of a channel again.
+    Retransmit(ConnectionId, Channel),
     Timer(NodeId, Timer),
     /// An application passes records to this producer.
     Arrival(u32),
@@ -30,6 +32,8 @@ pub(crate) enum Scheduled {
     FaultEnds(u32),
     /// The operator of the fault with this index polls the cluster, or has waited long enough.
     OperatorStep(u32),
+    /// A voter's process has changed, or a timeout of the voters may have expired.
+    CheckQuorum,
     /// The `hold` fault with this index begins to wait for its message.
     AwaitMessage(u32),
     /// The last flush of the logs before the power-loss fault with this index.
@@ -57,7 +61,7 @@ pub(crate) enum ShareEvent {
 }
 
 /// A node that uses [`Effects`](crate::protocol::node::Effects).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NodeId {
     Broker(BrokerId),
     Consumer(u32),

@@ -55,6 +55,10 @@ impl Monitor {
             self.is_fenced[broker] = true;
         }
         self.is_fenced[broker] &= kind != BrokerChangeKind::Unfenced;
+        self.stats.broker_timeouts += u64::from(matches!(
+            kind,
+            BrokerChangeKind::RegistrationTimedOut | BrokerChangeKind::ShutdownTimedOut
+        ));
         let change = BrokerChange {
             broker: self.ids[broker],
             kind,
@@ -100,10 +104,15 @@ impl Monitor {
 
     /// A fault of the network begins or ends.
     pub(crate) fn on_network_fault(&mut self, how: Impairment) {
-        if how == Impairment::Stall {
+        if how.is_cut() {
             self.changed_partitions
                 .extend((0..self.partitions.len() as u32).map(PartitionIndex));
         }
+    }
+
+    /// A connection of this broker works again after its packets were dropped.
+    pub(crate) fn on_retransmitted(&mut self, broker: BrokerId) {
+        self.changed_brokers.push(broker);
     }
 
     /// Marks the leader of these batches as slow if its request handler stays busy for more than
@@ -131,12 +140,12 @@ impl Monitor {
         }
     }
 
-    /// Whether a partition has producers, and none of them reaches its leader.
-    fn is_cut_off(&self, view: &View<'_>, partition: PartitionIndex, leader: BrokerId) -> bool {
+    /// Whether a partition has producers, and `holds` is true for the index of each.
+    fn all_producers(&self, partition: PartitionIndex, holds: impl Fn(usize) -> bool) -> bool {
         let mut producers = (0..self.producers.len())
             .filter(|&id| self.producers[id].contains(&partition.0))
             .peekable();
-        producers.peek().is_some() && producers.all(|id| view.network.is_cut_off(leader, id))
+        producers.peek().is_some() && producers.all(holds)
     }
 
     /// The leader that clients can reach, or the reason why there is none.
@@ -153,7 +162,7 @@ impl Monitor {
             Err(Unavailability::LeaderPaused)
         } else if !view.brokers[host.broker.index()].is_serving() {
             Err(Unavailability::LeaderStopped)
-        } else if self.is_cut_off(view, partition, host.broker) {
+        } else if self.all_producers(partition, |id| view.network.is_cut_off(host.broker, id)) {
             Err(Unavailability::LeaderCutOff)
         } else if !view.replica_on(host).state().is_leading() {
             Err(Unavailability::LeaderNotReady)
@@ -185,7 +194,11 @@ impl Monitor {
             Ok(host) if is_under_min_isr(view.replica_on(host)) => Unavailability::UnderMinIsr,
             Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
             Ok(host) => {
-                return self.awaited_follower(view, partition, host, now);
+                let retransmits = |id| view.network.client_retransmits(host.broker, id);
+                if !self.all_producers(partition, retransmits) {
+                    return self.awaited_follower(view, partition, host, now);
+                }
+                Unavailability::ProducersRetransmit
             }
         };
         Some((reason, SimTime::MAX))
@@ -217,7 +230,11 @@ impl Monitor {
             // The leader also waits for a follower outside the ISR that was caught up recently.
             let is_copying = awaited_slots.without(state.isr()).contains(slot)
                 && (0..state.high_watermark()).contains(&follower_state.log_end_offset);
-            let resumes = if cannot_fetch || is_copying {
+            let retransmits = !cannot_fetch
+                && view
+                    .network
+                    .fetcher_retransmits(id, leader.broker, config.fetcher);
+            let resumes = if cannot_fetch || retransmits || is_copying {
                 SimTime::MAX
             } else {
                 view.replica(partition, slot)
@@ -235,10 +252,12 @@ impl Monitor {
             } else {
                 after(lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
             };
-            Some((
-                Unavailability::WaitsForFollower(self.ids[id]),
-                ends.min(resumes),
-            ))
+            let reason = if retransmits {
+                Unavailability::FollowerRetransmits(self.ids[id])
+            } else {
+                Unavailability::WaitsForFollower(self.ids[id])
+            };
+            Some((reason, ends.min(resumes)))
         });
         awaited.max_by_key(|&(reason, ends)| (ends, reason))
     }

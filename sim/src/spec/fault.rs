@@ -315,10 +315,22 @@ impl LinkSet {
 pub enum Impairment {
     /// They are held back until the fault ends, and then arrive in order.
     Stall,
+    /// Their packets are dropped. They arrive with the first retransmission after the fault.
+    Drop,
     /// Each takes this much longer.
     Delay(SimDuration),
     /// One in N is lost, and sent again by TCP. N is at least 1.
     Loss(u32),
+}
+
+impl Impairment {
+    /// With default timeouts, brokers reach each other at most this long after [`Self::Drop`] ends.
+    pub const RECONNECT_TIME: SimDuration = SimDuration::from_secs(14);
+
+    /// Whether no message passes.
+    pub fn is_cut(self) -> bool {
+        matches!(self, Self::Stall | Self::Drop)
+    }
 }
 
 /// A request of an operator to the controller.

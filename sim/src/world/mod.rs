@@ -15,6 +15,7 @@ mod fault;
 mod lag;
 mod load;
 mod operator;
+mod quorum;
 mod route;
 mod sample;
 mod settle;
@@ -26,6 +27,7 @@ use std::collections::BTreeMap;
 
 use self::fault::Fault;
 use self::operator::Operator;
+use self::quorum::Quorum;
 pub use self::sample::RunOptions;
 use self::sample::SampleTimes;
 pub use self::stop::{Overload, RunEnd};
@@ -52,6 +54,7 @@ pub(crate) struct Cluster {
     arena: Arena,
     brokers: Vec<Broker>,
     controller: ControllerNode,
+    quorum: Quorum,
     producers: Vec<Producer>,
     consumers: Vec<Consumer>,
     /// The tasks of all mirrors. Each drives one of the consumers and one of the producers.
@@ -118,7 +121,9 @@ impl Cluster {
         if monitor.has_invariants() {
             monitor.check_due(view!(self), now);
         }
-        self.arrive(event, observer);
+        if !(self.environment.network.may_drop() && self.drops(event)) {
+            self.arrive(event, observer);
+        }
         if self.environment.monitor.is_backlog_due(now) && !self.is_settling {
             self.read_backlog(now);
         }
@@ -157,6 +162,7 @@ impl Cluster {
             Scheduled::Deliver(message) => self.receive(message, observer),
             Scheduled::Timer(node, timer) => self.fire_timer(node, timer, observer),
             Scheduled::Transfer => self.environment.advance_transfers(),
+            Scheduled::Retransmit(link, channel) => self.retransmit(link, channel, observer),
             Scheduled::Arrival(id) => self.producer(id, observer, Producer::on_arrival),
             Scheduled::ProducerTimer(id, broker, timer) => {
                 self.producer(id, observer, |producer, cx| {
@@ -188,6 +194,7 @@ impl Cluster {
                     self.end_fault(fault, observer);
                 }
             }
+            Scheduled::CheckQuorum => self.check_quorum(observer),
             Scheduled::AwaitMessage(fault) => self.await_message(fault),
             Scheduled::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
             Scheduled::MirrorStep(task) => self.mirror(task as usize, observer, MirrorTask::step),

@@ -6,10 +6,10 @@ use super::Cluster;
 use crate::clients::producer::Producer;
 use crate::clients::{ClientContext, MirrorClients, MirrorTask, ShareGroup};
 use crate::event::{Event, Observer};
-use crate::hardware::network::{Envelope, Link, MessageId, Peer};
+use crate::hardware::network::{Channel, Envelope, Link, MessageId, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::protocol::controller::BrokerId;
-use crate::protocol::node::{Body, Broker, Consumer, Context, ControllerNode, Timer};
+use crate::protocol::node::{Body, Broker, ConnectionId, Consumer, Context, ControllerNode, Timer};
 
 /// Borrows the fields of a [`ClientContext`], so that the clients stay mutable.
 macro_rules! context {
@@ -27,6 +27,37 @@ macro_rules! context {
 pub(super) use context;
 
 impl Cluster {
+    /// Returns whether an event is a message that must wait for a retransmission.
+    #[inline(never)]
+    pub(super) fn drops(&mut self, event: &Scheduled) -> bool {
+        let (now, scheduler) = (self.now(), &mut self.environment.scheduler);
+        let schedule =
+            |at, link, channel| scheduler.schedule(at, Scheduled::Retransmit(link, channel));
+        match *event {
+            Scheduled::Deliver(id) => self.environment.network.drops(id, now, schedule),
+            _ => false,
+        }
+    }
+
+    #[cold]
+    pub(super) fn retransmit(
+        &mut self,
+        link: ConnectionId,
+        channel: Channel,
+        observer: &mut dyn Observer,
+    ) {
+        let (now, environment) = (self.now(), &mut self.environment);
+        let (network, scheduler) = (&mut environment.network, &mut environment.scheduler);
+        let schedule = |at| scheduler.schedule(at, Scheduled::Retransmit(link, channel));
+        if let Some(messages) = network.retransmit(link, channel, now, schedule) {
+            let broker = network.link(link).broker;
+            environment.monitor.on_retransmitted(broker);
+            for id in messages {
+                self.arrive(&Scheduled::Deliver(id), observer);
+            }
+        }
+    }
+
     /// Delivers a message that has crossed the network, unless it was lost.
     #[inline(always)]
     pub(super) fn receive(&mut self, id: MessageId, observer: &mut dyn Observer) {

@@ -110,7 +110,8 @@ impl Generator {
                         if same.is_none() {
                             let mut file = self.template.clone();
                             file.seed = Some(seed);
-                            file.duration = self.duration(&faults, &spec).into();
+                            file.duration =
+                                self.duration(&faults, file.partition_packets, &spec).into();
                             file.faults = faults;
                             scenarios.push(self.base.with_file(file)?);
                         }

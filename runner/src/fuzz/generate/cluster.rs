@@ -41,6 +41,7 @@ pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, ra
         start: random.maybe(8, &[TopicStart::Elected]),
         ..topic("a", assignments)
     }];
+    (file.voters, file.active_voter) = Default::default();
     file.links.clear();
     for name in ["follower", "producer", "controller"] {
         if random.one_in(3) {

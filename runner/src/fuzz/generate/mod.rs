@@ -7,12 +7,12 @@ mod random;
 
 pub(crate) use classic::{Sequence, TOO_SHORT};
 use fault::{Target, weight};
-use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, ScenarioFile};
+use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerRules;
-use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::spec::{ClusterSpec, Impairment};
 use random::Random;
 
 use super::{Corpus, Visit};
@@ -179,7 +179,7 @@ impl Generator {
         for (number, fault) in (1..).zip(&mut faults) {
             fault.name = format!("{}-{number}", fault.kind.name());
         }
-        file.duration = self.duration(&faults, &spec).into();
+        file.duration = self.duration(&faults, file.partition_packets, &spec).into();
         file.faults = faults;
         Ok(file)
     }
@@ -214,6 +214,10 @@ impl Generator {
             &mut stream("races"),
         );
         cluster::draw_busy_partition(file, &mut stream("busy"));
+        // A cut that holds its messages ends at an exact time, and can block one direction alone.
+        // Most known races need that.
+        let packets = stream("packets").pick(&[Packets::Held, Packets::Held, Packets::Dropped]);
+        file.partition_packets.get_or_insert(packets);
         let random = &mut stream("extras");
         let mut mirrors_timestamps = false;
         if self.draws_extras() {
@@ -294,7 +298,12 @@ impl Generator {
     }
 
     /// Returns the length of a run, with the quiet phase after its faults.
-    fn duration(&self, faults: &[Fault], spec: &ClusterSpec) -> SimDuration {
+    fn duration(
+        &self,
+        faults: &[Fault],
+        packets: Option<Packets>,
+        spec: &ClusterSpec,
+    ) -> SimDuration {
         let or_zero = |value: Option<NonZeroDuration>| value.map_or(SimDuration::ZERO, Into::into);
         let starts = (spec.brokers.iter())
             .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
@@ -310,7 +319,12 @@ impl Generator {
         });
         let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
         let end = ends.chain(written).max().unwrap_or_default();
-        SimDuration::from_secs((end + restart + spec.quiet_time()).as_secs())
+        let mut quiet_time = spec.quiet_time();
+        if packets != Some(Packets::Held) && faults.iter().any(|it| it.kind == FaultKind::Partition)
+        {
+            quiet_time = quiet_time.max(Impairment::RECONNECT_TIME * 2);
+        }
+        SimDuration::from_secs((end + restart + quiet_time).as_secs())
     }
 }
 

@@ -26,6 +26,8 @@ pub(super) struct Direction {
     pub delay: SimDuration,
     /// A fault holds messages: none arrives before this time.
     pub stalled_until: SimTime,
+    /// A fault drops the packets that are due before this time.
+    pub drops_until: SimTime,
     pub losses: Vec<Loss>,
 }
 
@@ -150,6 +152,7 @@ impl Direction {
             last_arrival: SimTime::ZERO,
             delay: SimDuration::ZERO,
             stalled_until: SimTime::ZERO,
+            drops_until: SimTime::ZERO,
             losses: Vec::new(),
         }
     }

@@ -120,7 +120,7 @@ fn kind_of(envelope: &Envelope, link: &Link) -> Option<MessageKind> {
     let is_follower = matches!(link.peer, Peer::Fetcher(..));
     Some(match &envelope.message.body {
         Body::AlterPartition { .. } => MessageKind::AlterPartition,
-        Body::AlterPartitionResponse(_) => MessageKind::AlterPartitionResponse,
+        Body::AlterPartitionResponse { .. } => MessageKind::AlterPartitionResponse,
         Body::Fetch(_) if is_follower => MessageKind::Fetch,
         Body::FetchResponse(_) if is_follower => MessageKind::FetchResponse,
         Body::Offsets(queries) if queries.iter().any(|query| query.epoch.is_some()) => {

@@ -6,6 +6,7 @@
 mod direction;
 mod flows;
 mod hold;
+mod tcp;
 mod transfer;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,6 +15,8 @@ use std::mem::ManuallyDrop;
 use direction::{Direction, Loss, Window};
 use hold::Hold;
 pub(crate) use hold::HoldOutcome;
+pub(crate) use tcp::Channel;
+use tcp::{ControllerTimeouts, Unacknowledged};
 use transfer::{Host, Route, Transfers};
 
 use crate::engine::sampler::Sampler;
@@ -54,10 +57,16 @@ pub(crate) struct Link {
     /// own.
     generation: Generation,
     is_reset: bool,
+    /// The connection that a fetcher opens during a cut. Its first request stands for the SYN.
+    connecting: Option<Generation>,
+    /// When faults last began to drop its packets.
+    drops_since: SimTime,
     /// The remaining arrival times of fetches, if the scenario fixes them.
     script: Option<VecDeque<SimTime>>,
     /// Client and server, as faults name them.
     pub ends: Box<[Node; 2]>,
+    /// On a link to the controller: the voter that is active, or was so last.
+    voter: Option<Box<Node>>,
     /// The name of the client in random streams.
     actor: Box<str>,
 }
@@ -125,6 +134,7 @@ struct ActiveFault {
     name: String,
     links: LinkSet,
     how: Impairment,
+    start: SimTime,
     end: SimTime,
     /// It affected a link when it started.
     had_links: bool,
@@ -148,6 +158,8 @@ pub(crate) struct Network {
     /// The name and the end of each occurrence of a fault that affected only links created after its start.
     late_faults: BTreeSet<(String, SimTime)>,
     holds: Vec<Hold>,
+    unacknowledged: BTreeMap<(ConnectionId, Channel), Unacknowledged>,
+    controller_timeouts: ControllerTimeouts,
     transfers: Transfers,
     settings: ReplicationSettings,
     spec: LinksSpec,
@@ -167,6 +179,8 @@ impl Network {
             faults: Vec::new(),
             late_faults: BTreeSet::new(),
             holds: Vec::new(),
+            unacknowledged: BTreeMap::new(),
+            controller_timeouts: ControllerTimeouts::new(spec),
             transfers: Transfers::new(spec),
             settings: spec.replication,
             spec: spec.links.clone(),
@@ -332,8 +346,11 @@ impl Network {
             routes: [None, None],
             generation,
             is_reset: false,
+            connecting: None,
+            drops_since: SimTime::ZERO,
             script: None,
             ends,
+            voter: None,
             actor: actor.into(),
         })
     }
@@ -528,23 +545,25 @@ impl Network {
             .map(|envelope| (&self.links[envelope.connection], envelope))
     }
 
-    /// Applies a fault until `end`. Returns whether it affects any link.
+    /// Applies a fault from `start`, which is now, until `end`. Returns whether it affects any link.
     pub(crate) fn start_fault(
         &mut self,
         name: &str,
         links: &LinkSet,
         how: Impairment,
+        start: SimTime,
         end: SimTime,
     ) -> bool {
         let fault = self.faults.push_mut(ActiveFault {
             name: name.to_owned(),
             links: links.clone(),
             how,
+            start,
             end,
             had_links: false,
         });
         for link in &mut self.links {
-            fault.had_links |= fault.affects(&link.ends);
+            fault.had_links |= link.directions_in(links).next().is_some();
             link.apply_fault(fault, &self.streams);
         }
         fault.had_links
@@ -563,7 +582,7 @@ impl Network {
             for index in link.directions_in(&fault.links) {
                 let direction = &mut link.directions[index];
                 match fault.how {
-                    Impairment::Stall => {}
+                    Impairment::Stall | Impairment::Drop => {}
                     Impairment::Delay(extra) => direction.delay -= extra,
                     Impairment::Loss(_) => direction.losses.retain(|loss| loss.fault != name),
                 }
@@ -571,11 +590,33 @@ impl Network {
         }
     }
 
-    /// Returns the faults that stall the link between two nodes.
+    /// Returns the faults that cut the link between two nodes.
     fn stalls(&self, ends: &[Node; 2]) -> impl Iterator<Item = &ActiveFault> {
         self.faults
             .iter()
-            .filter(|it| it.how == Impairment::Stall && it.affects(ends))
+            .filter(|it| it.how.is_cut() && it.affects(ends))
+    }
+
+    /// Whether a network partition cuts either direction between two nodes.
+    pub(crate) fn separates(&self, one: &Node, other: &Node) -> bool {
+        let ends = [one.clone(), other.clone()];
+        one != other
+            && self
+                .stalls(&ends)
+                .any(|it| matches!(it.links, LinkSet::Between { .. }))
+    }
+
+    /// Lets the links to the controller end at this voter, with the cuts that apply there.
+    pub(crate) fn move_controller(&mut self, voter: &Node) {
+        for link in &mut self.links[..self.brokers.len()] {
+            link.voter = Some(Box::new(voter.clone()));
+            for direction in &mut link.directions {
+                direction.drops_until = SimTime::ZERO;
+            }
+            for fault in self.faults.iter().filter(|it| it.how.is_cut()) {
+                link.apply_fault(fault, &self.streams);
+            }
+        }
     }
 
     /// Whether messages pass in both directions between a node and a broker.
@@ -588,7 +629,7 @@ impl Network {
         !self.reaches(Node::Broker(self.brokers[follower].id), leader)
     }
 
-    /// Whether a fault holds back the messages between a client and a broker.
+    /// Whether a fault cuts the link between a client and a broker.
     pub(crate) fn is_cut_off(&self, broker: BrokerId, client: usize) -> bool {
         let link = &self.links[self.first_link(client).index() + broker.index()];
         self.stalls(&link.ends).next().is_some()
@@ -597,7 +638,7 @@ impl Network {
 
 impl Link {
     /// The end of the latest fault that holds back its messages.
-    pub(crate) fn stalled_until(&self) -> SimTime {
+    fn stalled_until(&self) -> SimTime {
         let [requests, responses] = &self.directions;
         requests.stalled_until.max(responses.stalled_until)
     }
@@ -607,9 +648,14 @@ impl Link {
         for index in self.directions_in(&fault.links) {
             let direction = &mut self.directions[index];
             match fault.how {
+                // The arrival time is not known yet, because the controller may move.
+                Impairment::Stall if self.voter.is_some() => {
+                    self.drop_packets(index, fault.start, fault.end)
+                }
                 Impairment::Stall => {
                     direction.stalled_until = direction.stalled_until.max(fault.end)
                 }
+                Impairment::Drop => self.drop_packets(index, fault.start, fault.end),
                 Impairment::Delay(extra) => direction.add_delay(extra, fault.end),
                 Impairment::Loss(one_in) => {
                     let (client, server) = (&self.actor, &self.ends[1]);
@@ -632,8 +678,12 @@ impl Link {
 
     fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
         let included = links.directions(self.ends.each_ref());
+        let of_voter = match (&self.voter, links) {
+            (Some(voter), LinkSet::Between { .. }) => links.directions([&self.ends[0], voter]),
+            _ => [false; 2],
+        };
         [REQUESTS, RESPONSES]
             .into_iter()
-            .filter(move |&it| included[it])
+            .filter(move |&it| included[it] || of_voter[it])
     }
 }

@@ -1,0 +1,311 @@
+//! Dropped packets, and the times at which TCP sends them again.
+//!
+//! A cut takes a message when it is due. That message and those behind it then wait for the first
+//! retransmission that finds no cut. A new connection has its own timer. The messages of the
+//! connection that it replaces arrive just before its own, because Linux keeps sending after `close`.
+
+use std::iter::successors;
+
+use super::{Envelope, Link, MessageId, Network, Peer};
+use crate::engine::{SimDuration, SimTime};
+use crate::protocol::controller::BrokerId;
+use crate::protocol::node::{Body, ConnectionId, Generation};
+use crate::spec::ClusterSpec;
+
+/// The first retransmission timeout without the round trip: Linux's minimum of 200 ms, and 9 ms
+/// that we fitted to its late timers.
+const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(209);
+/// The default of `net.ipv4.tcp_rto_max_ms`.
+const TIMEOUT_MAX: SimDuration = SimDuration::from_secs(120);
+/// When Linux sends the SYN of a new connection, with the defaults from 6.5 on.
+const SYN_SECONDS: [u64; 11] = [0, 1, 2, 3, 4, 5, 7, 11, 19, 35, 67];
+/// When Linux gives up an attempt to connect.
+const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(131);
+/// The default of `controller.quorum.request.timeout.ms`, which limits a fetch of KRaft's metadata.
+const QUORUM_REQUEST_TIMEOUT: SimDuration = SimDuration::from_secs(2);
+/// The mean wait of a ZooKeeper client before it connects again.
+const ZOOKEEPER_BACKOFF: SimDuration = SimDuration::from_millis(1_500);
+/// Attempts are computed at most this far ahead, because a cut may last for much longer than its run.
+const LOOKAHEAD: SimDuration = SimDuration::from_secs(3_600);
+
+/// The messages of a link that share a retransmission timer. The link to the controller stands for
+/// three connections. Each has one request in flight, so both of its directions share a timer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Channel {
+    Requests,
+    Responses,
+    /// Registrations and heartbeats, or the session with ZooKeeper.
+    Session,
+    AlterPartition,
+    Metadata,
+}
+
+impl Channel {
+    fn of(envelope: &Envelope, link: &Link) -> Self {
+        match (link.peer, &envelope.message.body) {
+            (Peer::Controller, Body::FetchMetadata(_) | Body::MetadataUpdate(_) | Body::Lost) => {
+                Self::Metadata
+            }
+            (
+                Peer::Controller,
+                Body::AlterPartition { .. } | Body::AlterPartitionResponse { .. },
+            ) => Self::AlterPartition,
+            (Peer::Controller, _) => Self::Session,
+            _ if envelope.is_request => Self::Requests,
+            _ => Self::Responses,
+        }
+    }
+}
+
+/// When a sender tries again while nothing gets through.
+#[derive(Clone, Copy, Debug)]
+struct Backoff {
+    /// The time of the first packet without an acknowledgement.
+    since: SimTime,
+    round_trip: SimDuration,
+    /// From this time on it tries to open a connection.
+    connects_at: SimTime,
+    /// The limit of the first attempt to connect. It doubles up to the second value.
+    setup_timeouts: [SimDuration; 2],
+}
+
+impl Backoff {
+    /// Returns the first attempt after `since` that is not before `time`.
+    fn first_from(self, time: SimTime) -> SimTime {
+        let first = self.since + TIMEOUT_MIN + self.round_trip;
+        let retransmissions = successors(Some(first), |&at| {
+            Some(at + (at - self.since).min(TIMEOUT_MAX))
+        });
+        let [timeout, timeout_max] = self.setup_timeouts.map(|it| it.max(TIMEOUT_MIN));
+        let connects = successors(Some((self.connects_at, timeout)), |&(at, timeout)| {
+            Some((at + timeout, (timeout * 2).min(timeout_max)))
+        });
+        let syns = connects.flat_map(|(at, timeout)| {
+            let delays = SYN_SECONDS.map(SimDuration::from_secs).into_iter();
+            delays.filter_map(move |delay| (delay < timeout).then_some(at + delay))
+        });
+        retransmissions
+            .take_while(|&at| at < self.connects_at)
+            .chain(syns)
+            .find(|&at| at >= time && at > self.since)
+            .expect("the attempts never end")
+    }
+}
+
+/// A channel that waits for an acknowledgement.
+#[derive(Clone, Debug)]
+pub(super) struct Unacknowledged {
+    generation: Generation,
+    backoff: Backoff,
+    retransmits_at: SimTime,
+    messages: Vec<MessageId>,
+}
+
+/// The timeouts that replace a silent connection to the controller or to ZooKeeper. Clients and
+/// fetchers replace their connections themselves.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ControllerTimeouts {
+    has_zookeeper: bool,
+    session: SimDuration,
+    metadata: SimDuration,
+}
+
+impl ControllerTimeouts {
+    pub(super) fn new(spec: &ClusterSpec) -> Self {
+        let settings = &spec.replication;
+        let has_zookeeper = spec.profile.controller.has_zookeeper();
+        let (session, metadata) = if has_zookeeper {
+            let ping = settings.zookeeper_session_timeout / 3;
+            (ping + ZOOKEEPER_BACKOFF, settings.request_timeout)
+        } else if spec.profile.retries_at_heartbeat_interval {
+            // One interval is the timeout, and one is the wait for the next heartbeat.
+            let session = settings.broker_heartbeat_interval * 2;
+            (session, QUORUM_REQUEST_TIMEOUT)
+        } else {
+            (settings.broker_session_timeout / 2, QUORUM_REQUEST_TIMEOUT)
+        };
+        ControllerTimeouts {
+            has_zookeeper,
+            session,
+            metadata,
+        }
+    }
+}
+
+impl Link {
+    /// The end of the latest fault that drops its packets. TCP needs both directions.
+    fn drops_until(&self) -> SimTime {
+        let [requests, responses] = &self.directions;
+        requests.drops_until.max(responses.drops_until)
+    }
+
+    /// Drops the packets of one direction from `start` to `end`.
+    pub(super) fn drop_packets(&mut self, direction: usize, start: SimTime, end: SimTime) {
+        if self.drops_until() < start {
+            self.drops_since = start;
+        }
+        let until = &mut self.directions[direction].drops_until;
+        *until = end.max(*until);
+    }
+}
+
+impl Network {
+    #[inline]
+    pub(crate) fn may_drop(&self) -> bool {
+        !(self.faults.is_empty() && self.unacknowledged.is_empty())
+    }
+
+    /// Returns the backoff after a packet is dropped at `now`. `is_syn` if it opens a connection.
+    fn backoff(&self, link: &Link, channel: Channel, is_syn: bool, now: SimTime) -> Backoff {
+        let (settings, timeouts) = (&self.settings, self.controller_timeouts);
+        // A KRaft broker polls for metadata all the time. Only the polls with new records are messages.
+        let polls = channel == Channel::Metadata && !timeouts.has_zookeeper && !is_syn;
+        let since = if polls { link.drops_since } else { now };
+        let mut windows = link.directions.iter().flat_map(|it| &it.window);
+        Backoff {
+            since,
+            round_trip: windows.next().map_or(SimDuration::ZERO, |it| it.round_trip),
+            connects_at: match channel {
+                _ if is_syn => since,
+                Channel::Requests | Channel::Responses => SimTime::MAX,
+                Channel::Session => since + timeouts.session,
+                Channel::AlterPartition => since + settings.controller_socket_timeout,
+                Channel::Metadata => since + timeouts.metadata,
+            },
+            setup_timeouts: match channel {
+                Channel::Requests | Channel::Responses => [CONNECT_TIMEOUT; 2],
+                Channel::Session if timeouts.has_zookeeper => {
+                    [settings.zookeeper_session_timeout; 2]
+                }
+                _ => [settings.setup_timeout, settings.setup_timeout_max],
+            },
+        }
+    }
+
+    /// Offers a message that is due at `now` to the cuts, and returns whether it must wait. Passes
+    /// the next call of [`Self::retransmit`] to `schedule`, unless an earlier one covers it.
+    pub(crate) fn drops(
+        &mut self,
+        id: MessageId,
+        now: SimTime,
+        schedule: impl FnOnce(SimTime, ConnectionId, Channel),
+    ) -> bool {
+        let envelope = self.peek(id);
+        let (connection, generation) = (envelope.connection, envelope.message.generation);
+        let link = self.link(connection);
+        let channel = Channel::of(envelope, link);
+        let is_cut = now < link.drops_until();
+        let earlier = self.unacknowledged.get(&(connection, channel));
+        if !(is_cut || earlier.is_some()) || self.is_lost(envelope) {
+            return false;
+        }
+        let is_dropped = now < link.directions[envelope.direction()].drops_until;
+        let body = &envelope.message.body;
+        // A ZooKeeper controller opens another connection to a broker with a new session.
+        let is_new_session = matches!(body, Body::FetchMetadata(None));
+        let is_newer = |it: &Unacknowledged| generation.0.wrapping_sub(it.generation.0) as i16 > 0;
+        let is_syn = is_new_session
+            || matches!(body, Body::Connect | Body::Connected | Body::Register(_))
+            || link.connecting == Some(generation);
+        if is_new_session || earlier.is_none_or(is_newer) {
+            let backoff = self.backoff(link, channel, is_syn, now);
+            let retransmits_at = if is_cut { backoff.first_from(now) } else { now };
+            schedule(retransmits_at, connection, channel);
+            let replaced = self.unacknowledged.remove(&(connection, channel));
+            let state = Unacknowledged {
+                generation,
+                backoff,
+                retransmits_at,
+                messages: replaced.map_or(Vec::new(), |it| it.messages),
+            };
+            self.unacknowledged.insert((connection, channel), state);
+            self.links[connection].connecting = None;
+        }
+        let state = self.unacknowledged.get_mut(&(connection, channel));
+        let state = state.expect("it was found or added");
+        // If only its acknowledgements are dropped, a sender goes on until its second timeout.
+        let has_stopped = now > state.backoff.since + TIMEOUT_MIN * 2;
+        let waits = is_dropped || is_syn || has_stopped || !state.messages.is_empty();
+        if waits {
+            state.messages.push(id);
+        }
+        waits
+    }
+
+    /// Returns the messages that a retransmission delivers at `now`, in order. Returns `None` if its
+    /// connection was replaced, or if it is dropped too; `schedule` then gets the time of the next.
+    pub(crate) fn retransmit(
+        &mut self,
+        connection: ConnectionId,
+        channel: Channel,
+        now: SimTime,
+        schedule: impl FnOnce(SimTime),
+    ) -> Option<Vec<MessageId>> {
+        let state = self.unacknowledged.get_mut(&(connection, channel));
+        let state = state.filter(|it| it.retransmits_at == now)?;
+        let end = self.links[connection].drops_until();
+        if now < end {
+            state.retransmits_at = state.backoff.first_from(end.min(now + LOOKAHEAD));
+            schedule(state.retransmits_at);
+            return None;
+        }
+        Some(self.unacknowledged.remove(&(connection, channel))?.messages)
+    }
+
+    /// Moves the retransmissions on all links to the controller to `now`, and passes them to `schedule`.
+    pub(crate) fn retry_controller(
+        &mut self,
+        now: SimTime,
+        mut schedule: impl FnMut(ConnectionId, Channel),
+    ) {
+        for (&(connection, channel), state) in &mut self.unacknowledged {
+            if self.links[connection].voter.is_some() {
+                state.retransmits_at = now;
+                schedule(connection, channel);
+            }
+        }
+    }
+
+    /// Starts a blocking call: a fetcher connects, or a leader writes to ZooKeeper. Returns when
+    /// the current faults let it through, or when to ask again; `None` if it passes now.
+    pub(crate) fn start_blocking_call(
+        &mut self,
+        connection: ConnectionId,
+        now: SimTime,
+    ) -> Option<SimTime> {
+        let link = &mut self.links[connection];
+        let (is_fetcher, end) = (link.peer != Peer::Controller, link.drops_until());
+        link.connecting = (is_fetcher && now < end).then_some(link.generation);
+        let link = self.link(connection);
+        let backoff = match self.unacknowledged.get(&(connection, Channel::Session)) {
+            Some(session) => Some(session.backoff),
+            None if end <= now => None,
+            None if is_fetcher => Some(self.backoff(link, Channel::Requests, true, now)),
+            None => Some(self.backoff(link, Channel::Session, false, now)),
+        };
+        let passes_at = backoff.map_or(now, |it| it.first_from(end.clamp(now, now + LOOKAHEAD)));
+        Some(passes_at.max(link.stalled_until())).filter(|&until| until > now)
+    }
+
+    fn awaits_retransmission(&self, connection: ConnectionId) -> bool {
+        let channels = (connection, Channel::Requests)..=(connection, Channel::Responses);
+        self.unacknowledged.range(channels).next().is_some()
+    }
+
+    /// Whether the connection of a follower's fetcher with this number waits for a retransmission.
+    pub(crate) fn fetcher_retransmits(
+        &self,
+        follower: BrokerId,
+        leader: BrokerId,
+        number: u32,
+    ) -> bool {
+        let connection = self.fetchers.get(&(follower, leader, number));
+        connection.is_some_and(|&it| self.awaits_retransmission(it))
+    }
+
+    /// Whether the connection between a client and a broker waits for a retransmission.
+    pub(crate) fn client_retransmits(&self, broker: BrokerId, client: usize) -> bool {
+        let first = self.first_link(client);
+        self.awaits_retransmission(ConnectionId(first.0 + u32::from(broker.0)))
+    }
+}
