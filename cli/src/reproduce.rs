@@ -40,6 +40,9 @@ pub(crate) struct ReproduceArgs {
     /// Load these jars or folders of classes before Kafka's own; separated by `:`, or repeated
     #[arg(long, value_name = "PATH")]
     classpath: Vec<PathBuf>,
+    /// Apply our proposed fix for this bug to Kafka 4.4.0 and to the prediction, such as forgotten-proposal; repeatable
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    fixed: Vec<String>,
     /// Configure and simulate the build like this version, such as kafka-4.4 [default: its own]
     #[arg(long, value_name = "NAME")]
     profile: Option<String>,
@@ -70,7 +73,7 @@ impl ReproduceArgs {
         let written = scenario::read(&self.scenario, false)?;
         let profile = self.profile.as_ref().map(|name| written.profile(name));
         let profile = profile.transpose().map_err(RunError::refused)?;
-        let build = Build::find(&self.kafka, &self.classpath, profile)?;
+        let build = Build::find(&self.kafka, &self.classpath, profile)?.with_fixes(&self.fixed)?;
         let input = ScenarioArgs {
             profile: vec![build.version.profile.name().to_owned()],
             seed: self.seed,
@@ -90,6 +93,7 @@ impl ReproduceArgs {
         plan.command(&[
             options("--kafka", [&self.kafka]),
             options("--classpath", self.classpath.iter().map(|it| it.display())),
+            options("--fixed", &self.fixed),
             options("--repeat", (self.repeat > 1).then_some(self.repeat)),
         ])
     }
@@ -99,6 +103,9 @@ impl ReproduceArgs {
         let mut default = scenario::default_folder(&plan.scenario).into_os_string();
         let patched = if real.is_patched { "-patched" } else { "" };
         default.push(format!("-{}{patched}", real.kafka));
+        for name in &real.fixed {
+            default.push(format!("-fixed-{name}"));
+        }
         let path = self.out.clone().unwrap_or(default.into());
         paths::check_output(&path)?;
         let manifest = Manifest::of(plan, self.command(plan));
@@ -117,6 +124,9 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         args.output.note(&format!("note: {note}"));
     }
     let cell = plan.prepare(0)?.without_excuses();
+    // Only the prediction has the fixes. A fixed build must still go through the steps that trigger the bug.
+    let fixed = (!build.fixes.is_empty()).then(|| ("fixed".to_owned(), build.fixes.join(",")));
+    let predicted = plan.scenario.with_overrides(fixed.as_slice())?;
     let trigger = Trigger::new(&cell, interrupt::is_caught)?;
     let progress = &progress(&args.output, &plan);
     // This can refuse the command, so it comes before an earlier result is removed.
@@ -124,6 +134,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     let mut real = Reproduction {
         kafka: build.version.name,
         is_patched: !args.classpath.is_empty(),
+        fixed: build.fixes,
         ..Reproduction::default()
     };
     let mut folder = args.claim_folder(&plan, &real)?;
@@ -137,9 +148,12 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         Ok((trigger.judge(&run), run))
     })?;
     if let Some(run) = &worst {
-        args.output.note(&format!("simulating {SEEDS} seeds"));
         let (setup, threads) = (&run.recording.setup, isrlab_runner::cores());
-        match Prediction::new(&plan.scenario, &cell.spec.profile, setup, threads, stop) {
+        let startup_ms = setup.startup.unwrap_or_default().broker_ms;
+        args.output.note(&format!(
+            "simulating {SEEDS} seeds, with this machine's start-up time of {startup_ms} ms"
+        ));
+        match Prediction::new(&predicted, &cell.spec.profile, setup, threads, stop) {
             Ok(Some(prediction)) => real.comparison = prediction.compare(&run.recording.observed),
             Ok(None) => {}
             Err(error) => output::note(&format!("note: the simulation failed: {error}")),

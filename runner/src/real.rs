@@ -33,6 +33,8 @@ pub struct Reproduction {
     pub kafka: String,
     /// Whether other classes were loaded before its own.
     pub is_patched: bool,
+    /// The defects that were fixed, both in the build and in the simulations of `comparison`.
+    pub fixed: Vec<&'static str>,
     /// The outcome of each finished run, in order.
     pub outcomes: Vec<Outcome>,
     /// The number of the first run with the worst outcome, from 1.

@@ -10,14 +10,15 @@ use crate::common::{Got, Lab, total};
 const VALIDATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../kafka/validation");
 
 /// Runs a scenario of the library, or a file of the harness. A run without a verdict is repeated once.
+/// `kafka` is the build, and any further options.
 fn reproduce(lab: &Lab, scenario: &str, kafka: &str) -> Got {
     if scenario.ends_with(".toml") {
         let file = format!("{VALIDATION}/scenarios/{scenario}");
         std::fs::copy(file, lab.path(scenario)).unwrap();
     }
-    let line = format!("reproduce {scenario} --out out --force --format json --kafka");
+    let line = format!("reproduce {scenario} --out out --force --format json --kafka {kafka}");
     let run = || {
-        let got = lab.run(&Vec::from_iter(line.split(' ').chain([kafka])));
+        let got = lab.run(&Vec::from_iter(line.split(' ')));
         let results: Value = serde_json::from_str(&got.out).unwrap_or_default();
         let (code, verdict) = (got.code, &results["verdict"]);
         println!("{scenario} on {kafka}: exit code {code}, {verdict}");
@@ -73,6 +74,31 @@ fn findings_prevent_recovery() {
     assert_violates("recovers", &["cleared-elr", "stuck-reassignment"]);
 }
 
+/// The two tests above run the same scenarios without the fixes.
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn fixes_remove_their_bugs_from_the_brokers_and_the_prediction() {
+    let mut remaining = vec![
+        ("removed-replica-elected", "committed-is-kept"),
+        ("forgotten-proposal", "committed-is-kept"),
+        ("stale-fetch-offset", "committed-is-kept"),
+        ("reassigned-below-min-isr", "committed-is-kept"),
+        ("stuck-reassignment", "recovers"),
+    ];
+    let is_fixed = |bug: &str, property: &str| {
+        let got = reproduce(&Lab::new(), bug, &format!("4.4.0 --fixed {bug}"));
+        if got.code != 0 {
+            return false;
+        }
+        let results = got.json();
+        let mut rows = results["comparison"].as_array().unwrap().iter();
+        total(&results, property)["check"]["status"] == "held"
+            && rows.any(|row| row["name"] == "violated" && row["agrees"] == true)
+    };
+    remaining.retain(|(bug, property)| !is_fixed(bug, property));
+    assert!(remaining.is_empty(), "not fixed: {remaining:?}");
+}
+
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
 fn findings_duplicate_records() {
@@ -104,7 +130,7 @@ fn mirrors_timestamps_and_limited_cards_are_predicted() {
 
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
-fn the_jars_of_a_run_serve_as_a_folder_and_show_the_controller_bugs() {
+fn the_jars_of_a_run_serve_as_a_folder_and_show_bugs_without_a_cluster() {
     let lab = Lab::new();
     assert_agrees(&lab, "share-locks.toml", "4.4.0", "share_");
     std::fs::create_dir(lab.path("jars")).unwrap();
@@ -114,21 +140,74 @@ fn the_jars_of_a_run_serve_as_a_folder_and_show_the_controller_bugs() {
     }
     assert_agrees(&lab, "healthy.toml", "jars", "records_");
 
-    let run = |program: &str, args: &[&str]| {
+    assert_programs_show_bugs(&lab);
+
+    // A fix fits only the released class, which this patch replaces.
+    let patched = "jars --classpath forgotten-proposal --fixed stale-fetch-offset";
+    let refused = reproduce(&lab, "healthy.toml", patched).code(2);
+    refused.err_has("does not fit kafka.cluster.Partition");
+}
+
+/// Runs the programs of the findings on the folder `jars`. Leaves the classes of each fix in a folder of its name.
+fn assert_programs_show_bugs(lab: &Lab) {
+    let run = |program: &str, patch: &str, args: &[&str]| {
         let mut command = Command::new(program);
-        command.current_dir(lab.path("")).args(["-cp", ".:jars/*"]);
+        command.current_dir(lab.path(""));
+        command.args(["-cp", &format!("{patch}:.:jars/*")]);
         Got::of(args.join(" "), command.args(args).output().unwrap())
     };
-    let source = format!("{VALIDATION}/findings/ControllerBugs.java");
-    run("javac", &["-d", ".", &source]).code(0);
-    for bug in [
-        "removed-replica-elected",
-        "reassigned-below-min-isr",
-        "stuck-reassignment",
-        "deleted-replica",
-        "cleared-elr",
+    for name in [
+        "findings/ControllerBugs",
+        "findings/LeaderBugs",
+        "java/Fixes",
     ] {
-        let class = "org.apache.kafka.controller.ControllerBugs";
-        run("java", &[class, bug]).code(1).out_has("BUG: ");
+        let source = format!("{VALIDATION}/{name}.java");
+        run("javac", ".", &["-d", ".", &source]).code(0);
     }
+    let controller = "org.apache.kafka.controller.ControllerBugs";
+    for (class, bug) in [
+        ("LeaderBugs", "forgotten-proposal"),
+        ("LeaderBugs", "stale-fetch-offset"),
+        (controller, "removed-replica-elected"),
+        (controller, "reassigned-below-min-isr"),
+        (controller, "stuck-reassignment"),
+        (controller, "deleted-replica"),
+        (controller, "cleared-elr"),
+    ] {
+        run("java", ".", &[class, bug]).code(1).out_has("BUG: ");
+        let fix = match bug {
+            "cleared-elr" => continue,
+            "deleted-replica" => "stuck-reassignment",
+            _ => bug,
+        };
+        run("java", ".", &["Fixes", fix, fix]).code(0);
+        run("java", fix, &[class, bug]).code(0);
+    }
+}
+
+/// Returns the real value of a row, which must agree with its prediction.
+fn agreeing_value<'a>(results: &'a Value, name: &str) -> &'a str {
+    let mut rows = results["comparison"].as_array().unwrap().iter();
+    let row = rows.find(|row| row["name"] == name).unwrap();
+    assert_eq!(row["agrees"], true, "{row}");
+    row["real"].as_str().unwrap()
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn combined_nodes_elect_a_leader_only_with_a_majority() {
+    let results = reproduce(&Lab::new(), "quorum-lost.toml", "4.4.0")
+        .code(0)
+        .json();
+    assert_eq!(agreeing_value(&results, "leaders"), "1→2");
+}
+
+#[test]
+#[ignore = "needs Java, Maven and network namespaces: .ci/full brokers"]
+fn dropped_packets_outlast_their_partition_of_8_s() {
+    let results = reproduce(&Lab::new(), "dropped-packets.toml", "4.4.0")
+        .code(0)
+        .json();
+    let wait_ms = agreeing_value(&results, "produce_wait_ms_max");
+    assert!(wait_ms.parse::<u64>().unwrap() > 12_000, "{wait_ms}");
 }

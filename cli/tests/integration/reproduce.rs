@@ -16,6 +16,18 @@ fn bad_input_and_missing_programs_give_no_verdict() {
         ("4.4.0 --profile pre-4485", "cannot run with the profile"),
         ("4.4.0 --classpath nowhere", "--classpath nowhere"),
         ("4.4.0 --classpath . --out .", "would replace the input"),
+        (
+            "4.4.0 --fixed cleared-elr",
+            "accepted are forgotten-proposal",
+        ),
+        (
+            "4.3.1 --fixed forgotten-proposal",
+            "does not fit Kafka 4.3.1",
+        ),
+        (
+            "4.4.0 --fixed forgotten-proposal,stale-fetch-offset",
+            "java",
+        ),
         ("4.4.0 --repeat 0", "--repeat"),
         ("4.4.0", "java"),
     ] {

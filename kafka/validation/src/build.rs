@@ -3,9 +3,21 @@
 use std::path::{Path, PathBuf};
 
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
 use crate::{Error, Result};
+
+/// The defects that `java/Fixes.java` can fix.
+const FIXES: [Defect; 5] = [
+    Defect::ForgottenProposal,
+    Defect::ReassignedBelowMinIsr,
+    Defect::RemovedReplicaElected,
+    Defect::StaleFetchOffset,
+    Defect::StuckReassignment,
+];
+/// The release that they are written for.
+const FIXED_RELEASE: &str = "4.4.0";
 
 /// A version of Kafka, and the profile that simulates it.
 #[derive(Clone)]
@@ -78,6 +90,8 @@ pub struct Build {
     pub(crate) jars: Vec<PathBuf>,
     /// Folders of classes, and jars.
     pub(crate) patches: Vec<PathBuf>,
+    /// The names of our own fixes to apply, sorted.
+    pub fixes: Vec<&'static str>,
 }
 
 impl Build {
@@ -95,7 +109,32 @@ impl Build {
             version: Version::new(&name, profile)?,
             jars,
             patches: entries.map(|it| patch(&it)).flatten_ok().try_collect()?,
+            fixes: Vec::new(),
         })
+    }
+
+    /// Reads the option `--fixed`. [`Kafka::open`](crate::Kafka::open) checks the classes, and changes them.
+    ///
+    /// # Errors
+    /// If a name has no fix for real brokers, or the fix is for another version.
+    pub fn with_fixes(mut self, names: &[String]) -> Result<Build> {
+        let known = FIXES.map(Defect::name);
+        for name in names.iter().sorted().dedup() {
+            let Some(fix) = known.iter().find(|it| *it == name) else {
+                return invalid(format!(
+                    "--fixed {name}: no such fix for real brokers; accepted are {}",
+                    known.join(", ")
+                ));
+            };
+            if self.version.name != FIXED_RELEASE {
+                return invalid(format!(
+                    "--fixed {name}: the fix does not fit Kafka {}; expected --kafka {FIXED_RELEASE}",
+                    self.version.name
+                ));
+            }
+            self.fixes.push(fix);
+        }
+        Ok(self)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs::{File, TryLockError};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
 use crate::build::{all_files, files, name};
-use crate::cards::Cards;
+use crate::cards::{CLIENTS, Cards};
+use crate::faults::drops_packets;
 use crate::{Build, Error, Monitor, Phase, Plan, Result, Version, write};
 
 const SOURCES: [(&str, &str); 5] = [
@@ -50,30 +51,33 @@ pub struct Kafka<'a> {
 }
 
 impl<'a> Kafka<'a> {
-    /// Checks that this machine can run `plan`, downloads missing jars, and compiles the plan's clients.
+    /// Checks that this machine can run `plan`, downloads missing jars, applies the fixes, and compiles the plan's clients.
     ///
     /// # Errors
-    /// If a program or a jar is missing, or Maven or `javac` fails.
+    /// If a program or a jar is missing, a fix does not fit, or Maven or `javac` fails.
     pub fn open(build: &Build, plan: &Plan, monitor: Monitor<'a>) -> Result<Kafka<'a>> {
         let checked = check_machine(plan);
         monitor.check().and(checked)?;
         let mut entries = [build.patches.clone(), jars(build, plan, monitor)?].concat();
         (monitor.progress)(Phase::Preparing);
+        let clients = TempDir::new().map_err(Error::file(&env::temp_dir()))?;
+        if !build.fixes.is_empty() {
+            entries.insert(0, apply_fixes(build, &entries, clients.path(), monitor)?);
+        }
         let mut hashes = Vec::new();
         for entry in &entries {
             monitor.check()?;
             for file in all_files(entry)? {
                 let bytes = std::fs::read(&file).map_err(Error::file(&file))?;
-                hashes.push((file, format!("{:x}", Sha256::digest(bytes))));
+                let shown = file.strip_prefix(&clients).unwrap_or(&file).to_owned();
+                hashes.push((shown, format!("{:x}", Sha256::digest(bytes))));
             }
         }
-        let clients = TempDir::new().map_err(Error::file(&env::temp_dir()))?;
         entries.push(clients.path().to_owned());
         let kafka = Kafka {
             hashes,
             log_config: include_str!("../log4j2.xml"),
-            classpath: env::join_paths(entries)
-                .map_err(|error| Error::Invalid(format!("Java's class path: {error}")))?,
+            classpath: classpath(&entries)?,
             clients,
             version: build.version.clone(),
             monitor,
@@ -106,6 +110,33 @@ impl<'a> Kafka<'a> {
     }
 }
 
+fn classpath(entries: &[PathBuf]) -> Result<OsString> {
+    env::join_paths(entries).map_err(|error| Error::Invalid(format!("Java's class path: {error}")))
+}
+
+/// Returns a new folder in `work`, with the classes of `entries` that the build's fixes have changed.
+fn apply_fixes(
+    build: &Build,
+    entries: &[PathBuf],
+    work: &Path,
+    monitor: Monitor<'_>,
+) -> Result<PathBuf> {
+    if !entries.iter().any(|jar| name(jar).starts_with("javassist")) {
+        return Err(Error::Invalid(
+            "--kafka: the folder lacks javassist-VERSION.jar, which --fixed needs".to_owned(),
+        ));
+    }
+    let (source, classes) = (work.join("Fixes.java"), work.join("fixed"));
+    write(&source, include_str!("../java/Fixes.java"))?;
+    let mut java = Command::new("java");
+    java.args(JAVA_OPTIONS).arg("-cp").arg(classpath(entries)?);
+    java.args([&source, &classes]).args(&build.fixes);
+    match monitor.run("--fixed", &mut java, || Ok(())) {
+        Err(Error::Process(text)) if text.contains("does not fit") => Err(Error::Invalid(text)),
+        result => result.map(|()| classes),
+    }
+}
+
 fn check_machine(plan: &Plan) -> Result<()> {
     if !cfg!(unix) {
         return Err(Error::Invalid(
@@ -123,6 +154,9 @@ fn check_machine(plan: &Plan) -> Result<()> {
     }
     if plan.spec.has_shared_limits() {
         Cards::new(1..2)?.limit(1, [Some(1_000_000); 2])?;
+    }
+    if plan.spec.faults.iter().any(drops_packets) {
+        Cards::new(1..2)?.drop_packets([(1, CLIENTS)].into())?;
     }
     Ok(())
 }

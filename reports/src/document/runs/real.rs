@@ -59,11 +59,14 @@ pub fn reproduction(
     if real.outcomes.len() > 1 {
         remarks.push(frequency(results, real));
     }
-    remarks.extend(real.simulated.map(|it| simulated(results, it)));
+    remarks.extend(real.simulated.map(|it| simulated(results, real, it)));
     let length = human::length(plan.scenario.duration());
     let seed = plan.seeds.first;
     let patched = real.is_patched.then_some(" with patched classes");
-    let build = real.kafka.clone() + patched.unwrap_or_default();
+    let mut build = real.kafka.clone() + patched.unwrap_or_default();
+    if !real.fixed.is_empty() {
+        build += &format!(" (fixed: {})", real.fixed.join(", "));
+    }
     let scope = format!("{length} on real Kafka {build}, seed {seed}");
     let verdict = headline::from_clauses(results.outcome(), &clauses(&grid), remarks);
     super::document(results, scope, verdict, sections, folder)
@@ -115,10 +118,13 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
     format!("{text}. The table shows {RUN_PREFIX}{}.", real.compared_run)
 }
 
-fn simulated(results: &Results, violation: Violation) -> String {
+fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> String {
     let property = violation.property.name();
     let cause = violation.cause.name();
-    let subject = format!("The simulation of {}", results.plan.profiles[0].name());
+    let mut subject = format!("The simulation of {}", results.plan.profiles[0].name());
+    if !real.fixed.is_empty() {
+        subject += " without fixes";
+    }
     let mut checks = results.checks.iter().map(|it| &it.check);
     if checks.any(|it| it.name == property && it.violation.is_some()) {
         format!("{subject} also violates {property}. There the cause is {cause}.")

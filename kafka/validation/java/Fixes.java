@@ -1,0 +1,131 @@
+import java.security.MessageDigest;
+import java.util.*;
+import javassist.*;
+import javassist.expr.*;
+
+/**
+ * Applies fixes that docs/findings proposes to the classes of Kafka 4.4.0. Kafka's distribution has Javassist.
+ *
+ *     java -cp "$KAFKA/libs/*" Fixes.java FOLDER NAME...
+ *
+ * Put FOLDER before Kafka on the class path. If a fix does not fit, the program writes nothing, and exits with 2.
+ * In the inserted code, $0 is the receiver, $1 the first argument, $_ the result, and $proceed the replaced call.
+ */
+public class Fixes {
+    /** A class, with the start of its SHA-256 hash in 4.4.0. On other code, a fix could compile and still be wrong. */
+    enum Target {
+        PARTITION("kafka.cluster.Partition", "f4e8cd88908e10c5"),
+        BUILDER("org.apache.kafka.controller.PartitionChangeBuilder", "16e1cc5071795bab"),
+        REASSIGNMENT("org.apache.kafka.controller.PartitionReassignmentReplicas", "fc86b52333c213af"),
+        CONTROLLER("org.apache.kafka.controller.ReplicationControlManager", "88692b4c76bd5f9c");
+
+        final String className, hash;
+
+        Target(String className, String hash) {
+            this.className = className;
+            this.hash = hash;
+        }
+
+        CtMethod method(String name) throws Exception {
+            try (var file = ClassLoader.getSystemResourceAsStream(className.replace('.', '/') + ".class")) {
+                var sha256 = MessageDigest.getInstance("SHA-256");
+                if (file == null || !HexFormat.of().formatHex(sha256.digest(file.readAllBytes())).startsWith(hash)) {
+                    refuse("the fix does not fit " + className + "; expected the unchanged class of Kafka 4.4.0");
+                }
+            }
+            CHANGED.add(POOL.get(className));
+            return POOL.getMethod(className, name);
+        }
+    }
+
+    static final ClassPool POOL = ClassPool.getDefault();
+    static final Set<CtClass> CHANGED = new HashSet<>();
+    /** The part of `Partition.makeLeader` that holds the lock. Its first arguments are the partition and the new metadata. */
+    static final String MAKE_LEADER = "$anonfun$makeLeader$1";
+
+    public static void main(String[] args) throws Exception {
+        if (args.length < 2) refuse("expected an output folder, and the names of fixes");
+        POOL.importPackage("java.util");
+        for (String name : List.of("controller", "metadata", "server.partition", "server.replica")) {
+            POOL.importPackage("org.apache.kafka." + name);
+        }
+        for (String name : new TreeSet<>(List.of(args).subList(1, args.length))) {
+            switch (name) {
+                case "forgotten-proposal" -> keepProposal();
+                case "reassigned-below-min-isr" -> awaitMinIsr();
+                case "removed-replica-elected" -> electOnlyReplicas();
+                case "stale-fetch-offset" -> forgetFetchOffsets();
+                case "stuck-reassignment" -> replaceBothLists();
+                default -> refuse("no fix for " + name + "; accepted are forgotten-proposal, reassigned-below-min-isr, "
+                    + "removed-replica-elected, stale-fetch-offset and stuck-reassignment");
+            }
+        }
+        for (CtClass changed : CHANGED) changed.writeFile(args[0]);
+    }
+
+    /** Metadata whose epochs the leader already has leave its open proposal in place. */
+    static void keepProposal() throws Exception {
+        replaceCalls(Target.PARTITION.method(MAKE_LEADER), "updateAssignmentAndIsr", """
+            PartitionRegistration metadata = partitionRegistration$1;
+            boolean isKnown = metadata.leaderEpoch == $0.leaderEpoch && metadata.partitionEpoch == $0.partitionEpoch;
+            PartitionState before = $0.partitionState;
+            $proceed($$);
+            if (isKnown && before.isInflight()) $0.partitionState = before;""");
+    }
+
+    /** A leader that has missed an epoch forgets the followers' offsets. `makeLeader` then sets their times as usual. */
+    static void forgetFetchOffsets() throws Exception {
+        Target.PARTITION.method(MAKE_LEADER).insertBefore("""
+            if ($1.isLeader() && $2.partitionEpoch >= $1.partitionEpoch && $2.leaderEpoch > $1.leaderEpoch + 1) {
+                Iterator followers = $1.remoteReplicasMap.values().iterator();
+                while (followers.hasNext()) ((Replica) followers.next()).resetReplicaState(0L, -1L, true, false);
+            }""");
+    }
+
+    /** Only a replica stays in the ELR, or is elected as the last known leader. */
+    static void electOnlyReplicas() throws Exception {
+        Target.BUILDER.method("maybePopulateTargetElr").insertAfter("""
+            targetElr = new ArrayList(targetElr);
+            targetElr.retainAll(targetReplicas);
+            targetElr.retainAll(Replicas.toList(partition.replicas));""");
+        Target.BUILDER.method("canElectLastKnownLeader").insertAfter(
+            "$_ = $_ && targetReplicas.contains(Integer.valueOf(partition.lastKnownElr[0]));");
+    }
+
+    /** A reassignment stays open until `min.insync.replicas` of the remaining replicas, or all of them, are in the ISR. */
+    static void awaitMinIsr() throws Exception {
+        Target.BUILDER.method("completeReassignmentIfNeeded").insertBefore("""
+            List remaining = new ArrayList(targetReplicas);
+            remaining.removeAll(targetRemoving);
+            int needed = Math.min(minISR, remaining.size());
+            remaining.retainAll(targetIsr);
+            if (remaining.size() < needed) return;""");
+    }
+
+    /** A reassignment always sets both lists, and does not wait for a replica that it removes. */
+    static void replaceBothLists() throws Exception {
+        replaceCalls(Target.CONTROLLER.method("changePartitionReassignment"), "build", """
+            Set added = new TreeSet(Replicas.toList(part.addingReplicas));
+            added.addAll(reassignment.adding());
+            $0.setTargetAdding(new ArrayList(added)).setTargetRemoving(reassignment.removing());
+            $_ = $proceed();""");
+        replaceCalls(Target.REASSIGNMENT.method("maybeCompleteReassignment"), "containsAll", """
+            List awaited = new ArrayList($1);
+            awaited.removeAll(removing);
+            $_ = $proceed(awaited);""");
+    }
+
+    static void replaceCalls(CtMethod caller, String callee, String code) throws CannotCompileException {
+        caller.instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals(callee)) call.replace(code);
+            }
+        });
+    }
+
+    static void refuse(String reason) {
+        System.err.println("error: " + reason);
+        System.exit(2);
+    }
+}
