@@ -1,7 +1,10 @@
 //! Compares the replication model with TLC's results for its specification: distinct states, depth in states, and
 //! shortest counterexamples, without symmetry reduction.
 //!
-//! In the names of the bounds, R is the number of replicas, E the highest leader epoch, and L the log size.
+//! The specification is <https://github.com/hachikuji/kafka-specification> at d68782b5772f93e2ef01f8a9ff68bbd9370f6b7f.
+//! Results are in the order of its modules `KafkaTruncateToHighWatermark`, `Kip101`, `Kip279`, `Kip320FirstTry` and `Kip320`.
+//! The constants are the size of `Replicas` (R), `LogSize` (L), `MaxRecords` and `MaxLeaderEpoch` (E).
+//! `docs/findings/replication.md` shows how to run TLC.
 
 use isrlab_checker::{Limits, Report, check};
 use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
