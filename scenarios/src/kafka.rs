@@ -73,9 +73,9 @@ mod tests {
                     "librdkafka" => (is_setting_of("producer", name), "producer"),
                     _ => (is_setting_of(owner, name), owner),
                 };
-                // Our `client.rack` only places the client.
-                let is_key =
-                    SchemaNode::section(table).key(name).is_some() && name != "client.rack";
+                // Our `client.rack` only places the client. Only librdkafka takes `socket.timeout.ms`.
+                let is_key = SchemaNode::section(table).key(name).is_some()
+                    && !["client.rack", "socket.timeout.ms"].contains(&name);
                 assert!(exists && !is_key, "{owner}: {name}");
             }
         }

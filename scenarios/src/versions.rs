@@ -68,6 +68,8 @@ fn append_clients(page: &mut String) {
         "\nA producer with `client.library = \"librdkafka\"` sends one partition in each request, and stays with a partition \
          for 10 ms. Its defaults are `acks` = `all`, no idempotence, `linger.ms` = 5, 1,000,000 requests in flight, batches \
          of up to 1 MB or 10,000 records, and a delivery timeout of 5 minutes. It holds up to 100,000 records or 1 GiB, \
-         and refuses more immediately. Scenarios use the Java names of these settings.\n",
+         and refuses more immediately. Scenarios use the Java names of these settings.\n\n\
+         librdkafka closes a connection if a response takes longer than `socket.timeout.ms` (60 s), or if a record in \
+         flight expires. It then asks for the leader every second. Only brokers apply its `request.timeout.ms`.\n",
     );
 }

@@ -31,8 +31,8 @@ pub(crate) struct Environment {
     /// Indexed by partition.
     pub leaders: Vec<LatestLeader>,
     pub monitor: Monitor,
-    /// The random stream that decides the controller's races.
-    pub races: Stream,
+    /// The random streams that decide the races of the controller, and of each consumer and member.
+    pub races: BTreeMap<NodeId, Stream>,
     /// `None` unless a topic has a timestamp policy.
     pub timestamps: Option<Box<Timestamps>>,
     /// Messages that are delivered as soon as the current handler returns.
@@ -162,6 +162,10 @@ impl Environment {
             });
         for (connection, notifies_client) in fetchers.collect::<Vec<_>>() {
             self.reset(connection, notifies_client, observer);
+        }
+        if self.machines[broker].votes_from.is_some() {
+            self.scheduler
+                .schedule(self.scheduler.now(), Scheduled::CheckQuorum);
         }
         for event in self.machines[broker].stop() {
             self.scheduler.schedule(self.scheduler.now(), event);
@@ -339,17 +343,21 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn unreachable_until(&mut self, connection: ConnectionId) -> Option<SimTime> {
-        let link = self.environment.network.link(connection);
-        match self.environment.machines[link.broker].resets {
+        let (now, network) = (self.now(), &mut self.environment.network);
+        match self.environment.machines[network.link(connection).broker].resets {
             Some(_) => Some(SimTime::MAX),
-            None => Some(link.stalled_until()).filter(|&until| until > self.now()),
+            None => network.start_blocking_call(connection, now),
         }
     }
 
     fn race(&mut self, count: usize) -> usize {
         let races = match self.node {
             NodeId::Broker(_) => &mut self.machine().races,
-            _ => &mut self.environment.races,
+            node => self
+                .environment
+                .races
+                .get_mut(&node)
+                .expect("each node has a stream"),
         };
         races.below(count as u64) as usize
     }
@@ -360,7 +368,15 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn draw(&mut self, delay: Delay) -> SimDuration {
-        self.machine().draw(delay)
+        let time = self.machine().draw(delay);
+        if matches!(delay, Delay::Startup) && self.machine().votes_from.is_some() {
+            let at = self.now() + time;
+            self.machine().votes_from = Some(at);
+            self.environment
+                .scheduler
+                .schedule(at, Scheduled::CheckQuorum);
+        }
+        time
     }
 
     fn write_zookeeper(

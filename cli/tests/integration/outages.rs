@@ -122,6 +122,17 @@ fn a_reason_names_the_timeout_that_ended_the_wait() {
 }
 
 #[test]
+fn a_wait_for_metadata_is_not_taken_for_a_full_buffer() {
+    // A busy producer learns that broker 1 is the last one, so it soon rebootstraps.
+    let busy = "--set producer.app.rate=100/s";
+    let out = unwrapped(&replay(&text("real-outage-blocks-send"), busy).out);
+    assert!(
+        out.contains("producer waited for metadata") && !out.contains("buffer.memory"),
+        "{out}"
+    );
+}
+
+#[test]
 fn limits_are_not_tested_without_valid_records() {
     let rejected = "--set producer.p.max.request.size=3MB --set producer.p.acks=0";
     // With acks=0, a record that the broker rejects is also lost.

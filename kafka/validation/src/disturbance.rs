@@ -5,27 +5,23 @@ use isrlab_sim::spec::{BrokerFault, Effect, LinkSet, Node, Stop};
 
 use crate::driver::Applied;
 use crate::plan::{Plan, early_wait_ms};
-use crate::recording::{Action, CONTROLLER, RecordedAction, RecordedEvent};
+use crate::recording::RecordedEvent;
 
 /// The longest delay of a signal.
 const SIGNAL_DELAY_MAX_MS: u64 = 500;
 /// The longest time from an admin action to the controller's response.
 const RESPONSE_DELAY_MAX_MS: i64 = 1_000;
-/// The longest start of a broker or the controller. Scenarios assume 3 s.
-const STARTUP_MAX_MS: i64 = 8_000;
 /// Before the first fault, a record may wait this much longer than twice the simulated time.
 const EXTRA_WAIT_MAX_MS: u64 = 5_000;
 /// A fault explains a fencing for this many session timeouts after its end, because heartbeats back off before Kafka 4.0.
 const SESSIONS_AFTER_FAULT: u64 = 2;
 
 /// Returns one message for each sign. `responses` has the index of each admin action, and the time of its response.
-/// `startups` has a node and its start-up time for each restart.
 pub(crate) fn find(
     plan: &Plan,
     findings: &Findings,
     applied: &Applied,
     responses: &[(usize, i64)],
-    startups: &[(i32, i64)],
     events: &[(i64, RecordedEvent)],
 ) -> Vec<String> {
     let mut found = Vec::new();
@@ -47,9 +43,6 @@ pub(crate) fn find(
             found.push(format!("{} took {delay_ms} ms", fault.name));
         }
     }
-    for &(node, ms) in startups.iter().filter(|(_, ms)| *ms > STARTUP_MAX_MS) {
-        found.push(format!("{} took {ms} ms to start", plan.node_name(node)));
-    }
     for (at_ms, event) in events {
         match *event {
             RecordedEvent::Fenced(broker)
@@ -69,23 +62,6 @@ pub(crate) fn find(
     found
 }
 
-/// Returns how long each start of the controller took. `active_ms` are the times at which it became active.
-///
-/// A start that did not finish counts until the next action on the controller, or until `end_ms`.
-pub(crate) fn controller_startups_ms(
-    actions: &[RecordedAction],
-    active_ms: &[i64],
-    end_ms: i64,
-) -> Vec<i64> {
-    let own = actions.iter().filter(|it| it.target == CONTROLLER);
-    let starts = own.clone().filter(|it| it.action == Action::Start);
-    Vec::from_iter(starts.map(|start| {
-        let times = own.clone().map(|it| &it.at_ms).chain(active_ms);
-        let until_ms = times.filter(|ms| **ms > start.at_ms).min();
-        until_ms.unwrap_or(&end_ms) - start.at_ms
-    }))
-}
-
 fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -> bool {
     let session_ms = plan.spec.replication.broker_session_timeout.as_millis();
     plan.spec.faults.iter().enumerate().any(|(index, fault)| {
@@ -94,6 +70,8 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
         let end =
             start + fault.effect.active_time().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
         match &fault.effect {
+            // A fault of a voter can delay the heartbeats and the fencing of any broker.
+            _ if !plan.combined.is_empty() => start <= at_ms,
             // A shutdown lasts until the broker reaches the controller.
             Effect::Brokers(_, BrokerFault::Stop(Stop::Shutdown, _)) | Effect::Restarts(..) => {
                 is_target && start <= at_ms
@@ -119,25 +97,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_controller_starts_until_it_is_active_or_stopped() {
-        use Action::{Kill, Start};
-        let actions = [(1, Start), (20, Kill), (21, Start), (23, Kill), (30, Start)];
-        let actions = actions.map(|(at_ms, action)| RecordedAction {
-            at_ms,
-            action,
-            target: CONTROLLER.to_owned(),
-        });
-        assert_eq!(controller_startups_ms(&actions, &[10], 50), [9, 2, 20]);
-    }
-
-    #[test]
     fn only_delays_and_unplanned_fencing_disturb_a_run() {
         let text = "title = 't'\nduration = '90s'\nbrokers = 2\ntopic = [{ name = 't', replicas = [1, 2] }]\n\
                     producer = [{ name = 'p', rate = '1/s' }]\n\
                     fault = [{ name = 'cut', kind = 'partition', from = 2, to = 'controller', at = '10s', for = '10s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
         let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
-        let count = |broker, at_ms, longest_gap_ms, response_ms, startup_ms, stalled_at_ms| {
+        let count = |broker, at_ms, longest_gap_ms, response_ms, stalled_at_ms| {
             let mut findings = Findings::default();
             findings.outages.observed = Timelines::new(1);
             findings.outages.observed.add(
@@ -146,7 +112,7 @@ mod tests {
                     from: SimTime::from_millis(stalled_at_ms),
                     until: SimTime::from_millis(20_000),
                     wait_max: SimDuration::from_secs(9),
-                    was_blocked: false,
+                    blocked_by: None,
                 },
             );
             let events = [(at_ms, RecordedEvent::Fenced(broker))];
@@ -154,18 +120,10 @@ mod tests {
                 longest_gap_ms,
                 ..Applied::default()
             };
-            find(
-                &plan,
-                &findings,
-                &applied,
-                &[(0, response_ms)],
-                &[(1, startup_ms)],
-                &events,
-            )
-            .len()
+            find(&plan, &findings, &applied, &[(0, response_ms)], &events).len()
         };
-        assert_eq!(count(2, 19_000, 20, 10_100, 4_000, 9_900), 0);
-        assert_eq!(count(1, 19_000, 20, 10_100, 4_000, 9_900), 1);
-        assert_eq!(count(2, 60_000, 900, 12_000, 9_000, 1_000), 5);
+        assert_eq!(count(2, 19_000, 20, 10_100, 9_900), 0);
+        assert_eq!(count(1, 19_000, 20, 10_100, 9_900), 1);
+        assert_eq!(count(2, 60_000, 900, 12_000, 1_000), 4);
     }
 }

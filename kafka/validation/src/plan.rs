@@ -17,13 +17,13 @@ use isrlab_sim::{RunOptions, Simulation};
 use itertools::Itertools;
 use serde::Serialize;
 
-use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_network_fault};
+use crate::faults::{FAULT_KINDS, advice, at_fixed_times, drops_packets, is_network_fault};
 use crate::limits::{
     has_share_group_or_mirror, has_throttle, has_wide_reader, is_about_capacity, starts_late,
     throttled_replicas,
 };
-use crate::network::{custom_links, hide_socket_buffers, needs_proxies};
-use crate::recording::{CONTROLLER, FaultStart};
+use crate::network::{adapt_to_harness, custom_links, needs_proxies, obstacle_to_dropping};
+use crate::recording::FaultStart;
 use crate::{Error, Result, Version};
 
 /// This key of `[settings]` is a feature level, which Kafka takes when the controller is formatted.
@@ -41,8 +41,10 @@ const STARTUP_MAX: SimDuration = SimDuration::from_secs(8);
 pub struct Plan {
     /// The name of the scenario.
     pub(crate) name: String,
-    /// The id of the controller, or of the ZooKeeper server.
+    /// The id of the controller, or of the ZooKeeper server. With combined nodes, that of the first active one.
     pub controller: i32,
+    /// The brokers that are also controllers. It is empty if the controller is a node of its own.
+    pub(crate) combined: Vec<i32>,
     /// The node id of the Connect worker that runs the mirror.
     pub(crate) mirror: Option<i32>,
     /// Each of its faults happens once, at a fixed time. They are sorted by time.
@@ -100,7 +102,10 @@ impl Observer for Schedule {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match *event {
             Event::Record(
-                RecordEvent::Sent { stream, records } | RecordEvent::Blocked { stream, records },
+                RecordEvent::Sent { stream, records }
+                | RecordEvent::Blocked {
+                    stream, records, ..
+                },
             ) => {
                 self.arrivals.push(Arrival {
                     at,
@@ -129,9 +134,11 @@ impl Plan {
     /// [`Error::Invalid`] names the first feature that cannot be applied to a real cluster.
     pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
         let mut spec = scenario.cluster_spec(&version.profile)?;
+        let adaptations = adaptations(&spec);
+        adapt_to_harness(&mut spec);
         check_faults(scenario, &spec)?;
         check_capacity(scenario, &spec)?;
-        hide_socket_buffers(&mut spec);
+        let combined = combined_nodes(&spec)?;
         // The real brokers and clients start just before the run.
         spec.timer_phases = TimerPhases::Fixed;
         let mut simulation = Simulation::new(&spec, scenario.seed())?;
@@ -169,14 +176,16 @@ impl Plan {
             (0..topic.partitions.len()).map(move |number| (index, number))
         });
         let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
+        let active = spec.quorum.first_active.and_then(|it| combined.get(it));
         let mut plan = Plan {
             name: scenario.name().to_owned(),
-            controller: free_ids.next().expect("a free id"),
+            controller: active.copied().or(free_ids.next()).expect("a free id"),
+            combined,
             mirror: free_ids.next().filter(|_| !spec.lag.mirrors.is_empty()),
             early_wait_ms: early_wait_ms(&summary.history, &fault_starts),
             fault_starts,
             written_faults,
-            notes: notes(scenario, &spec),
+            notes: [adaptations, notes(scenario, &spec)].concat(),
             partitions: partitions.collect(),
             checker,
             feature,
@@ -218,8 +227,8 @@ impl Plan {
 
     /// Returns `controller`, `mirror`, or `broker` and the id.
     pub(crate) fn node_name(&self, id: i32) -> String {
-        if id == self.controller {
-            CONTROLLER.to_owned()
+        if Some(id) == self.dedicated_controller() {
+            "controller".to_owned()
         } else if Some(id) == self.mirror {
             "mirror".to_owned()
         } else {
@@ -245,7 +254,18 @@ impl Plan {
 
     /// Returns the controller and the brokers.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = i32> {
-        [self.controller].into_iter().chain(self.brokers())
+        self.dedicated_controller()
+            .into_iter()
+            .chain(self.brokers())
+    }
+
+    /// Returns `None` if the controllers run in brokers.
+    pub(crate) fn dedicated_controller(&self) -> Option<i32> {
+        self.combined.is_empty().then_some(self.controller)
+    }
+
+    pub(crate) fn is_controller(&self, id: i32) -> bool {
+        id == self.controller || self.combined.contains(&id)
     }
 
     pub(crate) fn has_zookeeper(&self) -> bool {
@@ -281,6 +301,72 @@ fn unsupported<T>(feature: String) -> Result<T> {
     Err(Error::Invalid(format!(
         "{feature} cannot be applied to a real cluster; remove that from the scenario"
     )))
+}
+
+/// Returns a note for each change by [`adapt_to_harness`] that a user would not expect.
+fn adaptations(spec: &ClusterSpec) -> Vec<String> {
+    let mut notes = Vec::from_iter(obstacle_to_dropping(spec).map(|obstacle| {
+        format!("packets cannot be dropped with {obstacle}, so the run and its simulation have partition.packets = \"held\"")
+    }));
+    if !spec.quorum.voters.is_empty() && spec.quorum.first_active.is_none() {
+        notes.push(
+            "the first voter starts as the active controller; controller.active chooses another"
+                .to_owned(),
+        );
+    }
+    notes
+}
+
+/// Returns the ids of the voters. Their controllers have no proxy and no process of their own.
+fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
+    let voters = &spec.quorum.voters;
+    let ids = Vec::from_iter(voters.iter().filter_map(|voter| match voter.node {
+        Node::Broker(id) => Some(id),
+        _ => None,
+    }));
+    if voters.is_empty() {
+        return Ok(ids);
+    }
+    let has_fault = |is_kind: fn(&FaultSpec) -> bool| spec.faults.iter().any(is_kind);
+    reject(
+        "controller.voters ",
+        &[
+            (
+                "other than three or more brokers",
+                ids.len() < voters.len().max(3),
+            ),
+            (
+                "with link.controller",
+                custom_links(spec).iter().any(|it| it.0 == "controller"),
+            ),
+            (
+                "with a fault of the controller alone",
+                has_fault(affects_controller),
+            ),
+            (
+                "with an admin action",
+                has_fault(|it| matches!(it.effect, Effect::Admin(_))),
+            ),
+            (
+                "with a partition that needs proxies (for held packets, a latency, another fault of a link, or separated clients)",
+                has_fault(|it| {
+                    matches!(it.effect, Effect::Links(LinkSet::Between { .. }, ..))
+                        && !drops_packets(it)
+                }),
+            ),
+        ],
+    )?;
+    Ok(ids)
+}
+
+fn affects_controller(fault: &FaultSpec) -> bool {
+    match &fault.effect {
+        Effect::Controller(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_)) => true,
+        Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
+            from.iter().chain(to).any(|it| *it == Node::Controller)
+        }
+        _ => false,
+    }
 }
 
 fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
@@ -487,13 +573,6 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     }
     let has_zookeeper = spec.profile.controller.has_zookeeper();
     spec.faults.iter().try_for_each(|fault| {
-        let affects_controller = match &fault.effect {
-            Effect::Controller(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_)) => true,
-            Effect::Links(LinkSet::Between { from, to, .. }, ..) => {
-                from.iter().chain(to).any(|it| *it == Node::Controller)
-            }
-            _ => false,
-        };
         let target = fault.effect.target();
         let has_role = matches!(target, Some(Target::One(BrokerRef::LeaderOf { .. })));
         let has_id = matches!(target, Some(Target::One(BrokerRef::Id(_))));
@@ -514,7 +593,7 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
             &[
                 (
                     ": a fault of a controller with ZooKeeper",
-                    affects_controller && has_zookeeper,
+                    affects_controller(fault) && has_zookeeper,
                 ),
                 (
                     ": a fault on a rack or a list of brokers",

@@ -10,13 +10,14 @@ use std::ops::Range;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::BrokerChangeKind::{
-    Fenced, Paused, Resumed, ShuttingDown, Stopped, Unfenced,
+    Fenced, Paused, Resumed, ShutdownTimedOut, ShuttingDown, Stopped, Unfenced,
 };
 use isrlab_sim::event::{
-    BrokerChange, BrokerChangeKind, Change, IsrCause, IsrChangeKind, PartitionIndex, Resource,
-    Scope, Unavailability,
+    BrokerChange, BrokerChangeKind, Change, IsrCause, IsrChangeKind, PartitionIndex, QuorumState,
+    Resource, Scope, Unavailability,
 };
 use isrlab_sim::protocol::ProduceError;
+use isrlab_sim::protocol::client::Shortage;
 use isrlab_sim::protocol::quota::ThrottleSide;
 use isrlab_sim::spec::{ClusterSpec, Node};
 use isrlab_sim::summary::{RunSummary, WaitEnd};
@@ -47,6 +48,8 @@ pub(crate) enum Reason {
     BrieflyFull(String),
     #[strum(to_string = "buffer.memory full")]
     BufferFull,
+    #[strum(to_string = "producer waited for metadata")]
+    NoMetadata,
     #[strum(to_string = "follower {0} fell behind")]
     SlowFollower(i32),
     #[strum(to_string = "probably the follower throttle of broker {0}")]
@@ -55,6 +58,10 @@ pub(crate) enum Reason {
     RecordTooLarge,
     #[strum(to_string = "{0} expired")]
     Timeout(&'static str),
+    #[strum(to_string = "active controller lost")]
+    ControllerLost,
+    #[strum(to_string = "no controller without a majority of voters")]
+    NoMajority,
     #[strum(to_string = "unclean election")]
     UncleanElection,
     #[strum(to_string = "event limit reached")]
@@ -168,7 +175,10 @@ impl RunLog {
         let (mut failed, mut events) = (BTreeSet::new(), Vec::new());
         for (at, change) in &self.changes {
             if let &Change::Broker(BrokerChange { broker, kind }) = change {
-                if matches!(kind, Fenced | Paused | ShuttingDown | Stopped) {
+                if matches!(
+                    kind,
+                    Fenced | Paused | ShuttingDown | ShutdownTimedOut | Stopped
+                ) {
                     failed.insert(broker);
                 }
                 if failed.contains(&broker) {
@@ -183,6 +193,20 @@ impl RunLog {
         events
     }
 
+    /// Returns the periods up to `end_ns` in which the voters had no active controller, in nanoseconds.
+    pub fn quorum_outages(&self, end_ns: u64) -> Vec<((u64, u64), QuorumState)> {
+        let states = self.changes.iter().filter_map(|(at, change)| match change {
+            Change::Controller { state, .. } => Some((at.as_nanos().min(end_ns), *state)),
+            _ => None,
+        });
+        states
+            .chain([(end_ns, QuorumState::Active)])
+            .tuple_windows()
+            .map(|((from, state), (until, _))| ((from, until), state))
+            .filter(|&((from, until), state)| from < until && state != QuorumState::Active)
+            .collect()
+    }
+
     /// Returns the produce errors, waits, losses and duplicates of each partition.
     fn impacts(&self, summary: &RunSummary) -> Vec<Vec<Impact>> {
         let findings = &summary.history;
@@ -195,8 +219,11 @@ impl RunLog {
         }
         for (partition, outage) in findings.outages.observed.iter() {
             let reasons = outage
-                .was_blocked
-                .then_some(Reason::BufferFull)
+                .blocked_by
+                .map(|shortage| match shortage {
+                    Shortage::Metadata => Reason::NoMetadata,
+                    Shortage::Memory => Reason::BufferFull,
+                })
                 .into_iter()
                 .collect();
             let wait_ns = outage.wait_max.as_nanos();
@@ -263,6 +290,7 @@ impl RunLog {
         let oversized = oversized_topics(spec, summary);
         let removals = self.removals_by_leaders();
         let events = self.broker_events();
+        let quorum_outages = self.quorum_outages(u64::MAX);
         for (index, mut own, history, name) in
             izip!((0..).map(PartitionIndex), by_partition, partitions, names)
         {
@@ -279,7 +307,7 @@ impl RunLog {
                     .producers
                     .iter()
                     .any(|it| it.name == *client && spec.topics[it.topic].name == name.topic),
-                Node::Controller => false,
+                Node::Controller | Node::Voter(_) => false,
             };
             for impact in consumer_waits(summary, index, &own) {
                 let mut episode = Episode::new(&name.to_string(), history, impact);
@@ -314,6 +342,7 @@ impl RunLog {
                     &removals[index],
                     spec.outage_threshold.as_nanos(),
                 );
+                name_quorum_outages(&mut episode.impact, &quorum_outages);
                 let time = episode.impact.time.start..=episode.impact.time.end;
                 if history.unclean_elections.iter().any(|at| time.contains(at)) {
                     episode.impact.add_reason(Reason::UncleanElection);
@@ -349,6 +378,18 @@ impl RunLog {
         }
         add_recoveries(&mut incidents, &events);
         incidents
+    }
+}
+
+/// Says why no controller could end the outage of a partition.
+fn name_quorum_outages(impact: &mut Impact, outages: &[((u64, u64), QuorumState)]) {
+    for &((from, until), state) in outages {
+        if impact.unavailable_ns > 0 && from < impact.time.end && impact.time.start < until {
+            impact.add_reason(match state {
+                QuorumState::NoMajority => Reason::NoMajority,
+                _ => Reason::ControllerLost,
+            });
+        }
     }
 }
 
@@ -599,7 +640,11 @@ fn explain(
     if has_long_wait && episode.leaders.len() > 1 {
         impact.add_reason(Reason::OldLeader);
     } else if has_only_loss
-        || has_long_wait && impact.reasons.iter().all(|it| *it == Reason::BufferFull)
+        || has_long_wait
+            && impact
+                .reasons
+                .iter()
+                .all(|it| matches!(it, Reason::BufferFull | Reason::NoMetadata))
     {
         let overlaps =
             |&(from, until): &(u64, u64)| from <= impact.time.end && impact.time.start <= until;

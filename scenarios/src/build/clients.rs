@@ -156,6 +156,12 @@ fn producer(
         let message = "is a version of the Java client, but `client.library` is \"librdkafka\"";
         return at.refuse("client.version", message, "only one of these keys");
     }
+    if table.client_library != Some(ClientLibrary::Librdkafka) && table.socket_timeout_ms.is_some()
+    {
+        let message = "is a setting of librdkafka, but this is a Java producer";
+        let accepted = "`request.timeout.ms`, or `client.library` = \"librdkafka\"";
+        return at.refuse("socket.timeout.ms", message, accepted);
+    }
     let mut spec = ProducerSpec::new(
         &table.name,
         topic,
@@ -295,6 +301,12 @@ pub(super) fn producers_under(
             Some(ClientLibrary::Librdkafka) => ClientProfile::librdkafka(clones[0].record_bytes),
             Some(ClientLibrary::Java) | None => client_profile(table.client_version, profile),
         };
+        set(
+            &mut client.producer.socket_timeout,
+            table
+                .socket_timeout_ms
+                .map(|it| SimDuration::from_millis(it.0)),
+        );
         client.producer.arrival_is_request = table.records_per_request.is_some();
         let settings = producer_settings("", &table.settings, client.producer, at)?;
         let has_choice = blueprint.topics[clones[0].topic].partitions.len() > 1;
@@ -345,7 +357,7 @@ fn producer_settings(
         settings.enable_idempotence &=
             settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
     }
-    if !at.has(&format!("{prefix}delivery.timeout.ms")) {
+    if !at.has(&format!("{prefix}delivery.timeout.ms")) && !settings.rules.is_librdkafka {
         settings.delivery_timeout = settings
             .delivery_timeout
             .max(settings.linger + settings.request_timeout);

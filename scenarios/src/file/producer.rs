@@ -8,8 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Bandwidth, Bytes, ClientVersion, Duration, NAME_PATTERN, NonZeroDuration, Partitioner, Rate,
-    Settings, SignedDuration,
+    Bandwidth, Bytes, ClientVersion, Duration, Millis, NAME_PATTERN, NonZeroDuration, Partitioner,
+    Rate, Settings, SignedDuration,
 };
 
 /// Maximum number of producers, clones included.
@@ -59,6 +59,11 @@ pub struct Producer {
     /// The implementation. librdkafka has [other defaults](versions.md#clients). Default: `"java"`.
     #[serde(rename = "client.library")]
     pub client_library: Option<ClientLibrary>,
+    /// After this wait for a response, librdkafka reconnects and retries.
+    ///
+    /// Its `request.timeout.ms` only limits the leader's wait for the ISR. Default: `"60s"`.
+    #[serde(rename = "socket.timeout.ms")]
+    pub socket_timeout_ms: Option<Millis<10, 300_000>>,
     /// The keys of [`ProducerSettings`].
     #[serde(flatten)]
     #[schemars(with = "Option<ProducerSettings>")]

@@ -2,7 +2,9 @@
 
 use isrlab_sim::summary::{METRICS, RunSummary};
 
+use crate::cases::{load, set};
 use crate::fault_runs::{run, run_text, text};
+use crate::outcome::safe_run;
 
 const POWER: &str = "kind = 'power-loss', at = '10s', broker = 1, unflushed = '0s'";
 
@@ -98,4 +100,55 @@ fn an_outage_includes_the_backoff_of_a_fetcher() {
             .as_nanos(),
         0
     );
+}
+
+/// The new leader is elected after 7 to 10.2 s.
+#[test]
+fn librdkafka_waits_for_its_socket_timeout_or_until_a_record_expires() {
+    let case = load("librdkafka-silent-leader", "");
+    for (key, expected) in [
+        ("socket.timeout.ms=10s", 10.0..=11.0),
+        ("socket.timeout.ms=6s", 7.0..=11.0),
+        ("delivery.timeout.ms=20s", 20.0..=20.0),
+    ] {
+        let scenario = set(&case, &format!("duration=80s producer.app.{key}"));
+        let summary = safe_run(&scenario, &scenario.profiles()[0], 1);
+        let outage = seconds(&summary, "unavailable_ms_max");
+        assert!(expected.contains(&outage), "{key}: {outage}");
+    }
+    let java = load("retry-at-new-leader", "");
+    let error = java
+        .with_overrides(&[("producer.app.socket.timeout.ms", "10s")])
+        .unwrap_err();
+    assert!(error.to_string().contains("librdkafka"), "{error}");
+}
+
+/// Returns the lowest and the highest result of a case in twelve seeds.
+fn range(case: &str, keys: &str, result: fn(&RunSummary) -> u64) -> (u64, u64) {
+    let scenario = set(&load(case, ""), keys);
+    let runs = (1..=12).map(|seed| safe_run(&scenario, &scenario.profiles()[0], seed));
+    let mut results = Vec::from_iter(runs.map(|it| result(&it)));
+    results.sort_unstable();
+    (results[0], results[11])
+}
+
+#[test]
+fn the_seed_decides_when_an_outage_begins_to_block_send() {
+    let failed = |case, keys| range(case, keys, |it| it.history.records.failed);
+    let case = "outage-blocks-send";
+    let (min, max) = failed(case, "");
+    assert!(min < 250 && (250..=360).contains(&max), "{min} to {max}");
+    assert_eq!(failed(case, "producer.app.client.version=3.9"), (0, 0));
+    assert_eq!(failed(case, "producer.app.max.block.ms=60s"), (0, 0));
+    let (_, max) = failed("real-outage-blocks-send", "broker.1.startup.time=7500ms");
+    assert!((125..=145).contains(&max), "{max}");
+}
+
+#[test]
+fn a_failed_refresh_can_keep_a_producer_at_a_silent_leader() {
+    let wait = |it: &RunSummary| seconds(it, "produce_wait_ms_max") as u64;
+    let waits = |keys| range("refresh-at-silent-leader", keys, wait);
+    let (min, max) = waits("");
+    assert!(min == 3 && max >= 24, "{min} to {max}");
+    assert_eq!(waits("producer.app.metadata.max.age.ms=300s"), (3, 3));
 }

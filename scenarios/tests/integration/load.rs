@@ -21,7 +21,10 @@ impl Observer for Sent {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let &Event::Record(
-            RecordEvent::Sent { stream, records } | RecordEvent::Blocked { stream, records },
+            RecordEvent::Sent { stream, records }
+            | RecordEvent::Blocked {
+                stream, records, ..
+            },
         ) = event
         {
             self.0.push((at, stream.partition.0, records));

@@ -122,7 +122,7 @@ fn wrong_overrides_are_named_as_such() {
          linger.ms, max.block.ms, max.in.flight.requests.per.connection, max.request.size, metadata.max.age.ms, network.bandwidth, partition, \
          rate, record.bytes, record.spacing, records, records.per.request, request.timeout.ms, retries, \
          retry.backoff.max.ms, retry.backoff.ms, send.buffer.bytes, socket.connection.setup.timeout.max.ms, \
-         socket.connection.setup.timeout.ms, timestamp.unit, topic"
+         socket.connection.setup.timeout.ms, socket.timeout.ms, timestamp.unit, topic"
     );
     let cases = [
         (

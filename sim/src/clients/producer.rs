@@ -11,8 +11,7 @@ use crate::event::{Batch, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::client::{
-    self, FirstRefresh, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner,
-    Timer,
+    self, Leader, ProducerBatch, ProducerEffects, RequestKind, Shortage, StickyPartitioner, Timer,
 };
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
@@ -52,11 +51,14 @@ struct Sockets {
     acks: Acks,
     is_idempotent: bool,
     is_merged: bool,
+    request_timeout: engine::SimDuration,
     /// A shorter wait for a connection is not reported.
     outage_threshold: engine::SimDuration,
     first_link: ConnectionId,
     /// By broker: the generation of the current connection.
     generations: Vec<Generation>,
+    /// Chooses among equal brokers, and varies backoffs.
+    random: Box<engine::Stream>,
     /// The outcomes that the application has not taken yet; `None` if it does not want them.
     callbacks: Option<Vec<Callback>>,
 }
@@ -122,10 +124,12 @@ impl Producer {
                 producer,
                 acks,
                 is_idempotent,
+                request_timeout: spec.settings.request_timeout,
                 is_merged: settings.arrival_is_request,
                 outage_threshold: cluster.outage_threshold,
                 first_link,
                 generations: vec![Generation::default(); brokers],
+                random: Box::new(streams.stream(&spec.name, "connections")),
                 callbacks: cluster.lag.task_of_producer(producer).map(|_| Vec::new()),
             },
         }
@@ -140,7 +144,7 @@ impl Producer {
     }
 
     /// Schedules its first arrival and its first metadata refresh.
-    pub(crate) fn start(&mut self, refresh: FirstRefresh, cx: &mut ClientContext<'_>) {
+    pub(crate) fn start(&mut self, refresh: SimTime, cx: &mut ClientContext<'_>) {
         self.schedule_arrival(cx);
         self.client.start(refresh, &mut self.sockets.effects(cx));
     }
@@ -343,6 +347,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         let body = Body::Produce(ProduceRequest {
             kind,
             correlation,
+            timeout: self.sockets.request_timeout,
             batches,
             metadata: 0,
         });
@@ -376,6 +381,14 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.cx.arena.metadata.leader(metadata, partition)
     }
 
+    fn lists(&self, metadata: u32, broker: usize) -> bool {
+        self.cx.arena.metadata.lists(metadata, broker)
+    }
+
+    fn draw(&mut self, count: usize) -> usize {
+        self.sockets.random.below(count as u64) as usize
+    }
+
     fn awaited_connection(&mut self, partition: u32, since: SimTime) {
         if self.cx.now - since >= self.sockets.outage_threshold {
             self.end_wait(partition, WaitEnd::SlowConnect);
@@ -401,10 +414,11 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.cx.emit(event);
     }
 
-    fn blocked(&mut self, partition: u32, records: u32) {
+    fn blocked(&mut self, partition: u32, records: u32, shortage: Shortage) {
         self.cx.emit(RecordEvent::Blocked {
             stream: self.stream(partition),
             records,
+            shortage,
         });
     }
 
@@ -424,9 +438,6 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.stats().produce_errors.count(error);
-        if error == ProduceError::RequestTimedOut {
-            self.timed_out(batch.partition, "request.timeout.ms");
-        }
         let is_uncertain = matches!(
             error,
             ProduceError::RequestTimedOut | ProduceError::NetworkException

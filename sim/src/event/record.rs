@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::{Cause, Evaluation, PartitionIndex, Span};
 use crate::properties::Property;
+use crate::protocol::client::Shortage;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
 use crate::protocol::{Offset, ProduceError};
@@ -20,12 +21,14 @@ pub enum RecordEvent {
         /// How many. They get the next numbers of the stream.
         records: u32,
     },
-    /// The application passed records to its producer, and they wait for `buffer.memory`.
+    /// The application passed records to its producer, which cannot take them yet.
     Blocked {
         /// The producer and the partition that it writes to.
         stream: Stream,
         /// How many. They have no numbers yet.
         records: u32,
+        /// Whether they wait for metadata or for memory.
+        shortage: Shortage,
     },
     /// The oldest blocked records entered the producer's buffer.
     Unblocked {

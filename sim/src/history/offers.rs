@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use crate::engine::{SimDuration, SimTime};
+use crate::protocol::client::Shortage;
 
 /// The error for an event that contradicts earlier events.
 #[derive(Clone, Copy, Debug)]
@@ -14,8 +15,8 @@ pub(super) struct Contradiction;
 pub(super) struct Offer {
     pub at: SimTime,
     pub records: u32,
-    /// They waited for `buffer.memory`.
-    pub was_blocked: bool,
+    /// Why `send` blocked, if it did.
+    pub blocked_by: Option<Shortage>,
 }
 
 /// One offer, or offers of one record each at a constant interval.
@@ -28,7 +29,7 @@ struct Series {
     /// Zero for one offer.
     interval: SimDuration,
     records: u32,
-    was_blocked: bool,
+    blocked_by: Option<Shortage>,
 }
 
 impl Series {
@@ -54,7 +55,7 @@ impl Series {
         (0..count).map(move |index| Offer {
             at: self.at + self.interval * u64::from(index),
             records,
-            was_blocked: self.was_blocked,
+            blocked_by: self.blocked_by,
         })
     }
 }
@@ -91,7 +92,7 @@ impl Offers {
         } else {
             last.interval
         };
-        if (offer.records, offer.was_blocked) == (1, last.was_blocked)
+        if (offer.records, offer.blocked_by) == (1, last.blocked_by)
             && !elapsed.is_zero()
             && last.records < u32::MAX
             && elapsed == interval * u64::from(last.records)
@@ -108,7 +109,7 @@ impl Offers {
             at: offer.at,
             interval: SimDuration::ZERO,
             records: offer.records,
-            was_blocked: offer.was_blocked,
+            blocked_by: offer.blocked_by,
         };
     }
 
@@ -167,8 +168,8 @@ mod tests {
 
     use super::*;
 
-    fn singles(offer: Offer) -> Vec<(SimTime, bool)> {
-        vec![(offer.at, offer.was_blocked); offer.records as usize]
+    fn singles(offer: Offer) -> Vec<(SimTime, Option<Shortage>)> {
+        vec![(offer.at, offer.blocked_by); offer.records as usize]
     }
 
     proptest! {
@@ -182,7 +183,7 @@ mod tests {
                 if kind < 7 {
                     at += SimDuration::from_nanos(gap);
                     let records = if kind == 0 { records } else { 1 };
-                    let offer = Offer { at, records, was_blocked: kind == 1 };
+                    let offer = Offer { at, records, blocked_by: (kind == 1).then_some(Shortage::Memory) };
                     offers.push(offer);
                     expected.extend((next..).zip(singles(offer)));
                     next += u64::from(records);

@@ -2,6 +2,7 @@
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
+use crate::protocol::client::Shortage;
 
 /// The default of [`CheckerConfig::outage_threshold`](super::CheckerConfig::outage_threshold).
 pub const OUTAGE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
@@ -18,8 +19,8 @@ pub struct Outage {
     pub until: SimTime,
     /// The longest wait of one record.
     pub wait_max: SimDuration,
-    /// Some of the records waited for `buffer.memory`.
-    pub was_blocked: bool,
+    /// Why `send` blocked for some of the records. If both reasons apply, it is the memory.
+    pub blocked_by: Option<Shortage>,
 }
 
 impl Outage {
@@ -67,7 +68,7 @@ impl Timeline {
             from: sum.from.min(it.from),
             until: sum.until.max(it.until),
             wait_max: sum.wait_max.max(it.wait_max),
-            was_blocked: sum.was_blocked || it.was_blocked,
+            blocked_by: sum.blocked_by.max(it.blocked_by),
         };
         let merged = self.listed.drain(first..end).fold(outage, merge);
         self.listed.insert(first, merged);

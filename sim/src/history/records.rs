@@ -118,9 +118,13 @@ impl HistoryChecker {
                 let offer = self.offer(records);
                 self.stream(stream).buffered.push(offer);
             }
-            RecordEvent::Blocked { stream, records } => {
+            RecordEvent::Blocked {
+                stream,
+                records,
+                shortage,
+            } => {
                 let mut offer = self.offer(records);
-                offer.was_blocked = true;
+                offer.blocked_by = Some(shortage);
                 self.stream(stream).blocked.push(offer);
             }
             RecordEvent::Unblocked { stream, records } => {
@@ -229,7 +233,7 @@ impl HistoryChecker {
         Offer {
             at: self.now,
             records,
-            was_blocked: false,
+            blocked_by: None,
         }
     }
 

@@ -71,7 +71,7 @@ pub(super) struct StreamHistory {
     irregularities: Option<Box<Irregularities>>,
     /// The latest append that was in order: the number of its first record, and its offsets.
     newest: (u64, Span),
-    /// The records that wait for `buffer.memory`.
+    /// The records that wait for metadata or for `buffer.memory`.
     pub blocked: Offers,
 }
 

@@ -11,6 +11,7 @@ mod fault;
 pub mod invariant;
 mod lag;
 mod phases;
+mod quorum;
 mod storage;
 mod validate;
 
@@ -25,6 +26,7 @@ pub use fault::{
 pub(crate) use lag::{Gaps, is_every_nth};
 pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};
 pub use phases::TimerPhases;
+pub use quorum::{QuorumSpec, Voter};
 pub use storage::{Retention, StorageSpec};
 pub use validate::SpecError;
 
@@ -76,6 +78,8 @@ pub struct ClusterSpec {
     pub lag: LagSpec,
     /// The link between each broker and the controller.
     pub controller_link: LinkSpec,
+    /// Where the controller runs.
+    pub quorum: QuorumSpec,
     /// Evaluates the properties of the model checks at each sampling time.
     pub checks_properties: bool,
     /// The user's own invariants. Checking them does not change the run.
@@ -112,12 +116,15 @@ impl ClusterSpec {
         let request_timeouts = self
             .producers
             .iter()
-            .map(|producer| producer.settings.request_timeout)
+            .map(|producer| producer.settings.response_timeout().0)
             .filter(is_finite);
         // A delay that began during a fault outlasts it.
         let delays = self.faults.iter().filter_map(|fault| match fault.effect {
             Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
             | Effect::Links(_, Impairment::Delay(extra), _) => Some(extra),
+            Effect::Links(_, Impairment::Drop, _) => {
+                Some(Impairment::RECONNECT_TIME.max(self.replication.controller_socket_timeout))
+            }
             _ => None,
         });
         let timeouts = [
@@ -176,7 +183,8 @@ impl ClusterSpec {
         }
     }
 
-    /// Returns about how long the controller and a broker need to change all its partitions.
+    /// Returns about how long the controller and a broker need to change all its partitions,
+    /// including the election of that controller.
     fn failover_time(&self) -> SimDuration {
         let settings = &self.replication;
         let count = self.partitions().count();
@@ -189,7 +197,13 @@ impl ClusterSpec {
             .brokers
             .iter()
             .map(|it| it.handover(settings).likely_max());
-        each * replicas.div_ceil(self.brokers.len().max(1)) as u64
+        let election = if self.quorum.voters.is_empty() {
+            SimDuration::ZERO
+        } else {
+            settings.quorum_fetch_timeout + settings.quorum_election_timeout * 2
+        };
+        election
+            + each * replicas.div_ceil(self.brokers.len().max(1)) as u64
             + settings.metadata_time
             + handovers.max().unwrap_or_default()
     }
@@ -374,6 +388,11 @@ pub struct BrokerSpec {
 }
 
 impl BrokerSpec {
+    /// Returns the start-up times of a machine: uniform within 25 % of the typical one. That width is assumed.
+    pub fn startup_around(typical: SimDuration) -> Distribution {
+        Distribution::around(typical, 25)
+    }
+
     pub(crate) fn handover(&self, settings: &ReplicationSettings) -> Distribution {
         self.handover_time.unwrap_or(Distribution::LogNormal {
             median: settings.metadata_time / 3,
@@ -393,7 +412,7 @@ impl BrokerSpec {
             isr_check_first: None,
             fetch_arrivals: None,
             clock: ClockSpec::default(),
-            startup_time: Distribution::Constant(SimDuration::from_secs(3)),
+            startup_time: Self::startup_around(SimDuration::from_secs(3)),
             recovery_time: Distribution::Constant(SimDuration::ZERO),
             handover_time: None,
             shutdown_time: Distribution::Constant(SimDuration::ZERO),
@@ -437,6 +456,16 @@ pub struct PartitionSpec {
     pub start: PartitionStart,
     /// Overrides the broker's `min.insync.replicas`.
     pub min_insync_replicas: Option<u32>,
+    /// Overrides the broker's `unclean.leader.election.enable`.
+    pub unclean_leader_election: Option<bool>,
+}
+
+impl PartitionSpec {
+    /// Returns its `unclean.leader.election.enable` on brokers with these settings.
+    pub fn allows_unclean_election(&self, settings: &ReplicationSettings) -> bool {
+        self.unclean_leader_election
+            .unwrap_or(settings.unclean_leader_election)
+    }
 }
 
 pub use crate::protocol::node::REPLICAS_MAX;
@@ -762,4 +791,7 @@ pub enum Node {
     /// The active controller. It also stands for ZooKeeper.
     #[strum(to_string = "the controller")]
     Controller,
+    /// A voter that is not a broker, with a name such as `2 in rack b`.
+    #[strum(to_string = "voter {0}")]
+    Voter(String),
 }

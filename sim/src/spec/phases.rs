@@ -2,7 +2,6 @@
 
 use super::ClusterSpec;
 use crate::engine::{SimDuration, SimTime, Streams};
-use crate::protocol::client::FirstRefresh;
 
 crate::protocol::named_enum! {
     /// The phases of the periodic timers, except those of heartbeats and sessions.
@@ -53,25 +52,14 @@ impl ClusterSpec {
             .first(streams, &format!("broker {broker}"), "retention", period)
     }
 
-    /// Returns when a client first refreshes its metadata, and whose turn it then is. Kafka's
-    /// `NetworkClient.leastLoadedNode` starts its search at a random broker.
+    /// Returns when a client first refreshes its metadata.
     pub(crate) fn first_refresh(
         &self,
         streams: &Streams,
         client: &str,
         max_age: SimDuration,
-    ) -> FirstRefresh {
-        let broker = match self.timer_phases {
-            TimerPhases::Fixed => 0,
-            TimerPhases::Random => streams
-                .stream(client, "metadata broker")
-                .below(self.brokers.len() as u64),
-        };
-        FirstRefresh {
-            at: self
-                .timer_phases
-                .first(streams, client, "metadata refresh", max_age),
-            broker: broker as u16,
-        }
+    ) -> SimTime {
+        self.timer_phases
+            .first(streams, client, "metadata refresh", max_age)
     }
 }

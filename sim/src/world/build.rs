@@ -1,6 +1,7 @@
 //! Builds a cluster in a steady state from its specification.
 
 use super::fault::Fault;
+use super::quorum::Quorum;
 use super::route::context;
 use super::{Cluster, view};
 use crate::clients::producer::Producer;
@@ -147,7 +148,7 @@ impl Cluster {
                 .collect(),
             leaders: vec![Default::default(); config.partitions.len()],
             monitor: Monitor::new(spec, &config, &brokers),
-            races: streams.stream("controller", "races"),
+            races: [(NodeId::Controller, streams.stream("controller", "races"))].into(),
             timestamps: Timestamps::new(spec),
             notifications: Default::default(),
             share_groups: Default::default(),
@@ -155,6 +156,7 @@ impl Cluster {
         let mut cluster = Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),
+            quorum: Quorum::new(&spec.quorum, &streams),
             mirrors,
             share_groups: Vec::new(),
             config,
@@ -174,6 +176,7 @@ impl Cluster {
                 .collect(),
             environment,
         };
+        cluster.place_voters();
         cluster.start_lag_timers();
         for index in 0..spec.lag.share_groups.len() as u16 {
             cluster.share(&mut NoObserver, |groups, cx| {
@@ -186,19 +189,32 @@ impl Cluster {
         Ok(cluster)
     }
 
+    /// Gives the brokers their ends of the connections that clients have at the start.
+    fn accept_clients(&mut self) {
+        for (connection, link) in self.environment.network.links() {
+            let broker = link.broker;
+            let is_open = match link.peer {
+                Peer::Producer(id) => self.producers[id as usize]
+                    .client
+                    .is_connected(broker.index()),
+                Peer::Consumer(id) => self.consumers[id as usize].is_connected(broker),
+                Peer::Member(group, id) => self.share_groups[usize::from(group)]
+                    .member(id)
+                    .client
+                    .is_connected(broker),
+                Peer::Controller | Peer::Fetcher(..) => false,
+            };
+            if is_open {
+                self.brokers[broker].accept(connection);
+            }
+        }
+    }
+
     /// Connects the nodes, and schedules their first events.
     fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
         let observer = &mut NoObserver;
         let first =
             |actor: &str, timer, period| spec.timer_phases.first(streams, actor, timer, period);
-        for (connection, link) in self
-            .environment
-            .network
-            .links()
-            .filter(|(_, link)| link.peer != Peer::Controller)
-        {
-            self.brokers[link.broker].accept(connection);
-        }
         for (id, broker_spec) in (0..).map(BrokerId).zip(&spec.brokers) {
             let (actor, settings) = (format!("broker {}", broker_spec.id), &spec.replication);
             let random_phase = || {
@@ -247,12 +263,15 @@ impl Cluster {
             };
             let max_age = consumer_spec.client.consumer.metadata_max_age;
             let refresh = spec.first_refresh(streams, &consumer_spec.name, max_age);
+            let races = streams.stream(&consumer_spec.name, "connections");
+            self.environment.races.insert(NodeId::Consumer(id), races);
             let consumer = context!(self, observer).call(NodeId::Consumer(id), |cx| {
                 Consumer::new(id, link, consumer_spec.client, pace, &logs, refresh, cx)
             });
             self.consumers
                 .push(consumer.starting_at(consumer_spec.start));
         }
+        self.accept_clients();
         let mut fetchers_started = vec![0; spec.brokers.len()];
         for (partition, partition_spec) in spec.partitions().enumerate() {
             for slot in 1..partition_spec.replicas.len() {
@@ -345,6 +364,7 @@ impl Cluster {
                 observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
             }
         }
+        self.check_quorum(observer);
         // A broker with scripted fetches stops fetching permanently, which counts as a fault
         // without an end.
         if self
@@ -382,6 +402,7 @@ fn config(spec: &ClusterSpec) -> Config {
                     .min_insync_replicas
                     .unwrap_or(settings.min_insync_replicas),
                 min_isr_capped_by: is_capped.then_some(first),
+                unclean_leader_election: partition.allows_unclean_election(&settings),
                 fetcher,
                 cached_bytes: 0,
                 max_message_bytes,

@@ -220,7 +220,7 @@ mod tests {
                 from,
                 until,
                 wait_max: until - from,
-                was_blocked: false,
+                blocked_by: None,
             };
             let mut outages = Timelines::new(1);
             outages.add(PartitionIndex(0), outage);

@@ -10,6 +10,7 @@ use itertools::Itertools;
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, ms};
+use crate::narrator::explain_timeout;
 use crate::run_log::{Details, Episode, Impact, Incident, Reason};
 
 /// The maximum number of partitions that a row names.
@@ -50,6 +51,20 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
     Some([text].into_iter().chain(sentences).join(". "))
 }
 
+/// Says when and why the first broker of a run gave up, without the final full stop.
+pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
+    details.runs.iter().find_map(|run| {
+        let (event, reason) = (run.log.broker_events().into_iter())
+            .find_map(|it| Some((it, explain_timeout(it.kind, &run.spec)?)))?;
+        let at = human::moment(ms(event.at_ns));
+        let mut text = format!("broker {} gave up and exited at {at}", event.broker);
+        if details.runs.len() > 1 {
+            text += &format!(" under {}", run.spec.profile.name());
+        }
+        Some(format!("{text}. {reason}"))
+    })
+}
+
 /// Expands the short form that tables show.
 fn clause(reason: &Reason, incident: &Incident) -> String {
     use Unavailability::*;
@@ -58,6 +73,10 @@ fn clause(reason: &Reason, incident: &Incident) -> String {
         Reason::Obstacle(LeaderStopped) => "the leader had stopped".into(),
         Reason::Obstacle(LeaderPaused) => "the leader was paused".into(),
         Reason::Obstacle(LeaderCutOff) => "no producer could reach the leader".into(),
+        Reason::Obstacle(ProducersRetransmit) => "producers waited for TCP to retransmit".into(),
+        Reason::Obstacle(FollowerRetransmits(id)) => {
+            format!("broker {id} waited for TCP to retransmit")
+        }
         Reason::Obstacle(LeaderNotReady) => {
             "the new leader did not know of its election yet".into()
         }
@@ -66,7 +85,9 @@ fn clause(reason: &Reason, incident: &Incident) -> String {
         Reason::Obstacle(WaitsForFollower(id)) => {
             let first = incident.events.iter().find(|it| it.broker == *id);
             let state = match first.map(|it| it.kind) {
-                Some(BrokerChangeKind::Stopped) => ", which had stopped",
+                Some(BrokerChangeKind::Stopped | BrokerChangeKind::ShutdownTimedOut) => {
+                    ", which had stopped"
+                }
                 Some(BrokerChangeKind::Paused) => ", which was paused",
                 _ => "",
             };
@@ -74,11 +95,13 @@ fn clause(reason: &Reason, incident: &Incident) -> String {
         }
         Reason::Timeout(setting) => format!("the producer waited until {setting} expired"),
         Reason::BufferFull => "the producer's buffer.memory was full".into(),
+        Reason::ControllerLost => "the voters had lost their active controller".into(),
+        Reason::NoMajority => "there was no controller, because the voters had no majority".into(),
         Reason::UncleanElection => "a replica from outside the ISR was elected".into(),
         Reason::Unknown | Reason::EventLimit => "not all reasons are known".into(),
         Reason::Full(_) | Reason::BrieflyFull(_) => format!("it happened {reason}"),
         Reason::Throttle(_) => format!("the reason was {reason}"),
-        Reason::OldLeader | Reason::SlowConnect => format!("the {reason}"),
+        Reason::OldLeader | Reason::SlowConnect | Reason::NoMetadata => format!("the {reason}"),
         _ => reason.to_string(),
     }
 }

@@ -334,7 +334,9 @@ impl Observer for NaiveChecker {
                         .entry(key(stream))
                         .or_default()
                         .extend(vec![at; records as usize]),
-                    RecordEvent::Blocked { stream, records } => self
+                    RecordEvent::Blocked {
+                        stream, records, ..
+                    } => self
                         .blocked
                         .entry(key(stream))
                         .or_default()

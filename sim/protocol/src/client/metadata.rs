@@ -1,19 +1,11 @@
-//! The partition leaders in each version of the metadata.
+//! The partition leaders and the brokers in each version of the metadata.
 //!
 //! A version is a number that identifies the leaders of all partitions at one time. A higher one is
 //! newer. It is not Kafka's `metadata.version` feature level.
 
-use super::NONE;
-use crate::time::SimTime;
+use std::collections::BTreeMap;
 
-/// The first metadata refresh of a client that is running when the simulation starts.
-#[derive(Clone, Copy, Debug)]
-pub struct FirstRefresh {
-    /// When its metadata reaches `metadata.max.age.ms`.
-    pub at: SimTime,
-    /// The index of the broker that it prefers among equally loaded ones. The others follow in turn.
-    pub broker: u16,
-}
+use super::NONE;
 
 /// The leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +35,8 @@ pub struct VersionedLeaders {
     current: Vec<Change>,
     /// The superseded changes of all partitions.
     previous: Vec<Change>,
+    /// By broker and version: whether the broker is fenced from that version on.
+    fenced: BTreeMap<(usize, u32), bool>,
 }
 
 impl VersionedLeaders {
@@ -58,6 +52,7 @@ impl VersionedLeaders {
             version,
             current: leaders.into_iter().map(change).collect(),
             previous: Vec::new(),
+            fenced: BTreeMap::new(),
         }
     }
 
@@ -86,6 +81,18 @@ impl VersionedLeaders {
             version,
             previous,
         };
+    }
+
+    /// Records that a broker is fenced or unfenced from `version` on.
+    pub(crate) fn set_fenced(&mut self, version: u32, broker: usize, is_fenced: bool) {
+        self.fenced.insert((broker, version), is_fenced);
+    }
+
+    /// Whether a metadata version has a broker's address. It omits fenced brokers. Version 0 stands
+    /// for `bootstrap.servers`, and has all.
+    pub fn lists(&self, version: u32, broker: usize) -> bool {
+        let mut changes = self.fenced.range((broker, 0)..=(broker, version));
+        changes.next_back().is_none_or(|(_, is_fenced)| !is_fenced)
     }
 
     /// Returns the leader of a partition in a metadata version.

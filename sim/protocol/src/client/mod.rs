@@ -15,8 +15,8 @@ mod settings;
 mod timer;
 
 pub use batch::{ProducerBatch, RequestKind};
-pub use metadata::{FirstRefresh, Leader, VersionedLeaders};
-pub use producer::{Producer, ProducerEffects, StickyPartitioner, Timer};
+pub use metadata::{Leader, VersionedLeaders};
+pub use producer::{Producer, ProducerEffects, Shortage, StickyPartitioner, Timer};
 pub(crate) use settings::setup_timeout;
 pub use settings::{
     ClientRules, ConsumerSettings, OffsetReset, ProducerSettings, ProducerSettingsError, Stickiness,

@@ -17,10 +17,13 @@ pub struct ClientRules {
     pub delivery_timeout: bool,
     /// Each failed attempt doubles the backoff, up to its maximum (KIP-580, 3.7 on).
     pub exponential_backoff: bool,
+    /// A lost connection delays a metadata refresh that is due (`handleServerDisconnect`, 2.4 on).
+    pub(crate) disconnect_delays_refresh: bool,
     /// It has `socket.connection.setup.timeout.ms` (KIP-601, 2.7 on).
     pub(crate) has_setup_timeout: bool,
-    /// The producer reads the new leader from NOT_LEADER_OR_FOLLOWER responses, and retries without
-    /// a backoff when the leader has changed (3.7 on, KIP-951).
+    /// A retry has no backoff once the producer knows a newer leader (KAFKA-15415, 3.6.1 on).
+    pub(crate) new_leader_ends_backoff: bool,
+    /// The producer reads the new leader from NOT_LEADER_OR_FOLLOWER responses (KIP-951, 3.7 on).
     pub leader_discovery: bool,
     /// A producer that can reach no broker drops its metadata, and starts again with its bootstrap
     /// servers (KIP-1102, 4.0 on).
@@ -34,7 +37,8 @@ pub struct ClientRules {
     pub(crate) splits_batches: bool,
     /// A second split halves it (4.2 on). Otherwise the parts have up to `batch.size` bytes again.
     pub(crate) halves_batches: bool,
-    /// A request has one partition, and a batch takes only the memory of its records.
+    /// A request has one partition, and a batch takes only the memory of its records. It also has
+    /// its own [timeouts](ProducerSettings::response_timeout).
     pub is_librdkafka: bool,
 }
 
@@ -91,7 +95,7 @@ pub struct ProducerSettings {
     /// A larger record fails immediately.
     #[serde(rename = "buffer.memory", with = "As::<Bytes<1, LONG_MAX>>")]
     pub buffer_memory: u64,
-    /// How long a record waits for free buffer memory before it fails.
+    /// How long a record waits for metadata or for free buffer memory before it fails.
     #[serde(rename = "max.block.ms", with = "As::<Millis<0, LONG_MAX>>")]
     pub max_block: SimDuration,
     /// After this wait for a response, it reconnects and retries.
@@ -99,6 +103,10 @@ pub struct ProducerSettings {
     /// Before client 2.1 a batch also fails if it waits in the producer for this long.
     #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
     pub request_timeout: SimDuration,
+    /// librdkafka's `socket.timeout.ms`.
+    #[serde(with = "As::<Millis>")]
+    #[schemars(skip)]
+    pub socket_timeout: SimDuration,
     /// From client 2.1 on a record fails if it is not acknowledged within this time.
     ///
     /// At least `linger.ms` + `request.timeout.ms`.
@@ -185,7 +193,9 @@ impl ProducerSettings {
         rules: ClientRules {
             delivery_timeout: false,
             exponential_backoff: false,
+            disconnect_delays_refresh: false,
             has_setup_timeout: false,
+            new_leader_ends_backoff: false,
             leader_discovery: false,
             rebootstrap: false,
             forgets_leader_epochs: false,
@@ -199,6 +209,7 @@ impl ProducerSettings {
         buffer_memory: 32 << 20,
         max_block: millis(60_000),
         request_timeout: millis(30_000),
+        socket_timeout: millis(60_000),
         delivery_timeout: millis(120_000),
         retries: 0,
         retry_backoff: millis(100),
@@ -260,6 +271,16 @@ impl ProducerSettings {
             exponential(self.retry_backoff, self.retry_backoff_max, attempts)
         } else {
             self.retry_backoff
+        }
+    }
+
+    /// Returns how long the producer waits for a response, and the name of that setting. librdkafka
+    /// leaves `request.timeout.ms` to the broker.
+    pub fn response_timeout(&self) -> (SimDuration, &'static str) {
+        if self.rules.is_librdkafka {
+            (self.socket_timeout, "socket.timeout.ms")
+        } else {
+            (self.request_timeout, "request.timeout.ms")
         }
     }
 

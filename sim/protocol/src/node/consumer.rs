@@ -11,7 +11,7 @@ use super::{
     Body, ConnectionId, Context, FetchClient, FetchOutcome, FetchPosition, FetchResult, Generation,
     Message, NodeEvent, Socket, Timer,
 };
-use crate::client::{Deadline, FirstRefresh, Leader, OffsetReset, ProducerSettings};
+use crate::client::{Deadline, Leader, OffsetReset, ProducerSettings};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::ClientProfile;
@@ -55,12 +55,12 @@ pub struct PollResult {
 /// The state of a consumer's connection to one broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ConnectionState {
-    /// It has failed, and no new attempt has begun.
+    /// It was never needed, or it has failed and no new attempt has begun.
+    #[default]
     Closed,
     /// The broker has not accepted it yet.
     Connecting,
     /// It can take a fetch.
-    #[default]
     Idle,
     /// A fetch is in flight.
     Fetching,
@@ -73,6 +73,8 @@ struct Connection {
     generation: Generation,
     /// Consecutive connection failures.
     failures: u16,
+    /// Attempts to connect since the last one that succeeded.
+    attempts: u16,
     /// The end of the reconnect backoff.
     retry_at: SimTime,
     /// When the current fetch or attempt to connect times out.
@@ -152,22 +154,22 @@ pub struct Consumer {
     refresh_not_before: SimTime,
     /// Consecutive metadata responses without a change.
     unchanged_responses: u32,
-    /// The first candidate for the next metadata request.
-    next_broker: u16,
+    /// A metadata request is due, and waits for a connection.
+    metadata_waits: bool,
     /// The pending `ConsumerTimer::Metadata` timer.
     refresh: Deadline,
 }
 
 impl Consumer {
-    /// Returns a consumer that is connected to every broker. `logs` has the term and the high
-    /// watermark of each partition, in ascending order.
+    /// Returns a consumer that is connected to the leaders of its partitions. `logs` has the term and
+    /// the high watermark of each, in ascending order. Its metadata expires at `first_refresh`.
     pub fn new(
         id: u32,
         first_link: ConnectionId,
         client: ClientProfile,
         pace: Pace,
         logs: &[(PartitionIndex, TermId, Offset)],
-        refresh: FirstRefresh,
+        first_refresh: SimTime,
         cx: &mut Context<'_>,
     ) -> Self {
         let metadata = cx.arena.metadata.newest();
@@ -200,17 +202,35 @@ impl Consumer {
             metadata_request: None,
             refresh_not_before: SimTime::ZERO,
             unchanged_responses: 0,
-            next_broker: refresh.broker,
+            metadata_waits: false,
             refresh: Deadline::NONE,
         };
-        for index in 0..logs.len() {
+        for (index, &(partition, ..)) in logs.iter().enumerate() {
             consumer.mark_changed(index);
+            consumer.start_connected(partition, cx);
         }
         for broker in consumer.brokers() {
-            consumer.set_timer(broker, ConsumerTimer::Poll, cx.now, cx);
+            if consumer.is_connected(broker) {
+                consumer.set_timer(broker, ConsumerTimer::Poll, cx.now, cx);
+            }
         }
-        consumer.refresh_at(refresh.at, cx);
+        consumer.refresh_at(first_refresh, cx);
         consumer
+    }
+
+    /// Adds a connection to a partition's leader that is open when the simulation starts.
+    pub fn start_connected(&mut self, partition: PartitionIndex, cx: &Context<'_>) {
+        if let Some(leader) = cx.arena.metadata.leader(self.metadata, partition.0) {
+            self.connections[leader.broker as usize].state = ConnectionState::Idle;
+        }
+    }
+
+    /// Whether it can send requests to a broker without connecting first.
+    pub fn is_connected(&self, broker: BrokerId) -> bool {
+        matches!(
+            self.connections[broker].state,
+            ConnectionState::Idle | ConnectionState::Fetching
+        )
     }
 
     /// Delays the first fetch. `auto.offset.reset` then applies to the logs at that time.
@@ -299,6 +319,10 @@ impl Consumer {
             Body::Connected => {
                 connection.state = ConnectionState::Idle;
                 connection.failures = 0;
+                connection.attempts = 0;
+                if self.metadata_waits {
+                    self.refresh_metadata(cx);
+                }
                 self.fetch_or_connect(broker, cx);
             }
             Body::Closed => self.close(broker, cx),
@@ -364,7 +388,7 @@ impl Consumer {
         leader.map(|it| BrokerId(it.broker as u16))
     }
 
-    /// Reopens a closed connection, now or after its backoff. Returns its state.
+    /// Opens a closed connection, now or after its backoff. Returns its state.
     pub fn connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> ConnectionState {
         if self.connections[broker].state == ConnectionState::Closed {
             self.fetch_or_connect(broker, cx);
@@ -461,9 +485,8 @@ impl Consumer {
                     setup_timeout_max: self.client.consumer.setup_timeout_max,
                     ..self.client.producer
                 };
-                // The first failure was that of an open connection.
-                let timeout_at =
-                    cx.now + settings.connect_timeout(connection.failures.saturating_sub(1));
+                let timeout_at = cx.now + settings.connect_timeout(connection.attempts);
+                connection.attempts = connection.attempts.saturating_add(1);
                 connection.state = ConnectionState::Connecting;
                 connection.timeout_at = timeout_at;
                 self.send(broker, Body::Connect, timeout_at, cx);
@@ -686,7 +709,8 @@ impl Consumer {
         }
     }
 
-    /// Requests metadata, or waits for the backoff or for a connection.
+    /// Requests metadata on an open connection, or else opens one. Chance decides between equally
+    /// loaded brokers (`NetworkClient.leastLoadedNode`).
     fn refresh_metadata(&mut self, cx: &mut Context<'_>) {
         if self.metadata_request.is_some() {
             return;
@@ -694,10 +718,16 @@ impl Consumer {
         if self.refresh_not_before > cx.now {
             return self.refresh_at(self.refresh_not_before, cx);
         }
-        let (first, count) = (self.next_broker, self.connections.len() as u16);
-        self.next_broker = (first + 1) % count;
-        let connections = &self.connections;
-        let candidates = (first..first + count).map(|index| BrokerId(index % count));
+        let count = self.connections.len();
+        let first = cx.effects.race(count);
+        let (connections, metadata) = (&self.connections, &cx.arena.metadata);
+        let is_listed = |index| metadata.lists(self.metadata, index);
+        // If all brokers in its metadata have failed, it tries its bootstrap servers.
+        let is_lost = (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
+        let candidates = (first..count)
+            .chain(0..first)
+            .filter(|&index| is_lost || is_listed(index))
+            .map(|index| BrokerId(index as u16));
         let in_state = |state| {
             candidates
                 .clone()
@@ -708,6 +738,7 @@ impl Consumer {
             .next()
         {
             let timeout_at = cx.now + self.client.consumer.request_timeout;
+            self.metadata_waits = false;
             self.metadata_request = Some((broker, timeout_at));
             return self.send(broker, Body::Metadata, timeout_at, cx);
         }
@@ -718,12 +749,14 @@ impl Consumer {
         {
             self.fetch_or_connect(broker, cx);
         }
+        self.metadata_waits = true;
         self.refresh_at(cx.now + self.client.producer.reconnect_backoff, cx);
     }
 
     fn on_metadata(&mut self, version: u32, cx: &mut Context<'_>) {
         let is_new = version > self.metadata;
         self.metadata_request = None;
+        self.refresh = Deadline::NONE;
         self.unchanged_responses = if is_new {
             0
         } else {

@@ -12,7 +12,6 @@ use crate::event::Event;
 use crate::hardware::network::Peer;
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::protocol::Offset;
-use crate::protocol::client::FirstRefresh;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     Body, ConnectionState, Consumer, ConsumerTimer, Context, Generation, Message, Pace,
@@ -59,7 +58,7 @@ pub(crate) struct Member {
     id: u16,
     spec: Arc<ShareGroupSpec>,
     /// Has no partitions. It keeps the connections and the metadata.
-    client: Consumer,
+    pub client: Consumer,
     /// With `record_limit`, in the order in which they choose the next broker.
     assigned: Vec<PartitionIndex>,
     sessions: BTreeMap<BrokerId, Session>,
@@ -80,7 +79,7 @@ impl Member {
         id: u16,
         spec: &Arc<ShareGroupSpec>,
         assigned: Vec<PartitionIndex>,
-        refresh: FirstRefresh,
+        refresh: SimTime,
         cx: &mut ClientContext<'_>,
     ) -> Self {
         cx.schedule(spec.start, Scheduled::Share(group, ShareEvent::Member(id)));
@@ -105,7 +104,11 @@ impl Member {
             id,
             spec: spec.clone(),
             client: cx.call(NodeId::Member(group, id), |cx| {
-                Consumer::new(0, link, spec.client, pace, &[], refresh, cx)
+                let mut client = Consumer::new(0, link, spec.client, pace, &[], refresh, cx);
+                for &partition in &assigned {
+                    client.start_connected(partition, cx);
+                }
+                client
             }),
             assigned,
             sessions: BTreeMap::new(),

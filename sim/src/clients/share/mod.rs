@@ -13,7 +13,7 @@ use self::requests::Waiting;
 use super::ClientContext;
 use crate::engine::{SimDuration, SimTime, Stream, Streams};
 use crate::event::reader::{ReaderPartition, ShareView};
-use crate::hardware::scheduled::ShareEvent;
+use crate::hardware::scheduled::{NodeId, ShareEvent};
 use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
@@ -51,7 +51,12 @@ impl ShareGroup {
         let assignment = assign(&spec, indices.clone(), &mut random);
         let members = (1..).zip(assignment).map(|(id, own)| {
             let max_age = spec.client.consumer.metadata_max_age;
-            let refresh = cluster.first_refresh(streams, &format!("{actor} member {id}"), max_age);
+            let name = format!("{actor} member {id}");
+            let refresh = cluster.first_refresh(streams, &name, max_age);
+            let races = streams.stream(&name, "connections");
+            cx.environment
+                .races
+                .insert(NodeId::Member(index, id), races);
             let mut member = Member::new(index, id, &spec, own, refresh, cx);
             if spec.start == SimTime::ZERO {
                 member.resume_sessions(&mut epochs, cx);

@@ -1,9 +1,19 @@
-//! The records that wait for `buffer.memory`.
+//! The records that wait in `KafkaProducer.send`, for metadata or for `buffer.memory`.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
 use crate::time::{SimDuration, SimTime};
+
+/// The reason why `KafkaProducer.send` blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Shortage {
+    /// The producer has dropped its metadata (`KafkaProducer.waitOnMetadata`).
+    Metadata,
+    /// `buffer.memory` is full.
+    Memory,
+}
 
 /// The waiting records of one append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Connections to brokers, and metadata refreshes (`NetworkClient`).
+//! Connections to brokers (`NetworkClient`).
 
 use super::queue::{QueueState, ReadyList};
 use super::{Producer, ProducerEffects, Timer};
@@ -6,12 +6,15 @@ use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, InFlight, ProducerBatch, RequestKind};
 use crate::client::timer::Deadline;
-use crate::time::SimTime;
+use crate::time::{SimDuration, SimTime, millis};
+
+/// The default of librdkafka's `api.version.request.timeout.ms`.
+const API_VERSIONS_TIMEOUT: SimDuration = millis(10_000);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum State {
-    #[default]
     Open,
+    #[default]
     Closed,
     Connecting,
     /// It is connected, and waits for the ApiVersions response.
@@ -28,28 +31,40 @@ pub(super) struct Connection {
     /// The timeout of a request or of the connection attempt, or the end of the reconnect backoff.
     pub deadline: Deadline,
     /// The end of the reconnect backoff, or the start of the attempt to connect.
-    retry_at: SimTime,
+    pub retry_at: SimTime,
     /// Consecutive connection failures.
-    failures: u16,
+    pub failures: u16,
     /// Attempts to connect since the last one that succeeded.
-    attempts: u16,
+    pub attempts: u16,
     pub state: State,
 }
 
-/// The state of the producer's Metadata requests.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct MetadataRefresh {
-    is_in_flight: bool,
-    /// The earliest time of the next request.
-    not_before: SimTime,
-    /// Consecutive responses without a change.
-    unchanged_responses: u32,
-    /// The broker at which the next search for the least loaded broker starts.
-    pub next_broker: usize,
-    pub timer: Deadline,
+/// Varies a backoff by up to 20 %, but not beyond `max`. One that cannot grow from `first` stays
+/// as it is (`ExponentialBackoff`).
+pub(super) fn jitter(
+    backoff: SimDuration,
+    first: SimDuration,
+    max: SimDuration,
+    effects: &mut impl ProducerEffects,
+) -> SimDuration {
+    if first >= max {
+        return backoff;
+    }
+    let permille = 800 + effects.draw(401) as u64;
+    (backoff / 1_000 * permille).min(max)
 }
 
 impl Producer {
+    /// Returns how long it waits for a broker's next response, and the name of that setting.
+    fn response_timeout(&self, broker: usize) -> (SimDuration, &'static str) {
+        let usual = self.settings.response_timeout();
+        if self.settings.rules.is_librdkafka && !self.is_connected(broker) {
+            usual.min((API_VERSIONS_TIMEOUT, "api.version.request.timeout.ms"))
+        } else {
+            usual
+        }
+    }
+
     /// Adds a request to those in flight, and makes sure that it can time out.
     #[inline(always)]
     pub(super) fn track_request(
@@ -62,12 +77,8 @@ impl Producer {
         connection.in_flight.push(&mut self.batches, request);
         if !connection.deadline.is_pending() {
             std::hint::cold_path();
-            self.set_timer(
-                Timer::Connection,
-                broker,
-                effects.now() + self.settings.request_timeout,
-                effects,
-            );
+            let (timeout, _) = self.response_timeout(broker);
+            self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
         }
     }
 
@@ -77,6 +88,17 @@ impl Producer {
             .iter()
             .flat_map(|connection| connection.in_flight.newest_first(&self.batches));
         requests.flat_map(|first| self.batches.of_request(first))
+    }
+
+    /// Returns the batches of the produce requests that are in flight to a broker.
+    pub(super) fn batches_sent_to(&self, broker: usize) -> impl Iterator<Item = &ProducerBatch> {
+        let requests = self.connections[broker]
+            .in_flight
+            .newest_first(&self.batches);
+        requests
+            .flat_map(|first| self.batches.of_request(first))
+            .map(|id| &self.batches[id])
+            .filter(|batch| batch.kind == RequestKind::Produce)
     }
 
     /// Connects to a broker, now or when its backoff ends.
@@ -130,7 +152,8 @@ impl Producer {
         setting: &'static str,
         effects: &mut impl ProducerEffects,
     ) {
-        for partition in self.waiting_for(broker) {
+        let in_flight = self.batches_sent_to(broker).map(|batch| batch.partition);
+        for partition in self.waiting_for(broker).chain(in_flight) {
             effects.timed_out(partition, setting);
         }
         self.close(broker, ProduceError::RequestTimedOut, effects);
@@ -146,7 +169,7 @@ impl Producer {
         self.send_without_records(RequestKind::Versions, broker, effects);
     }
 
-    fn send_without_records(
+    pub(super) fn send_without_records(
         &mut self,
         kind: RequestKind,
         broker: usize,
@@ -182,11 +205,12 @@ impl Producer {
                 let Some(oldest) = connection.in_flight.newest_first(&self.batches).last() else {
                     return;
                 };
-                let due = self.batches[oldest].sent + self.settings.request_timeout;
+                let (timeout, setting) = self.response_timeout(broker);
+                let due = self.batches[oldest].sent + timeout;
                 if due > effects.now() {
                     self.set_timer(Timer::Connection, broker, due, effects);
                 } else {
-                    self.time_out(broker, "request.timeout.ms", effects);
+                    self.time_out(broker, setting, effects);
                 }
             }
         }
@@ -208,8 +232,10 @@ impl Producer {
         connection.state = State::Closed;
         connection.deadline = Deadline::NONE;
         connection.failures = connection.failures.saturating_add(1);
-        connection.retry_at =
-            effects.now() + self.settings.reconnect_backoff(connection.failures.into());
+        let settings = &self.settings;
+        let backoff = settings.reconnect_backoff(connection.failures.into());
+        let (first, max) = (settings.reconnect_backoff, settings.reconnect_backoff_max);
+        connection.retry_at = effects.now() + jitter(backoff, first, max, effects);
         let mut failed = Vec::new();
         for request in requests.into_iter().rev() {
             let kind = self.batches[request].kind;
@@ -221,6 +247,9 @@ impl Producer {
             }
         }
         effects.close(broker);
+        if self.settings.rules.disconnect_delays_refresh {
+            self.back_off_if_due(effects);
+        }
         // There is no response, so there is no metadata version (0).
         for id in failed {
             self.on_attempt_failed(id, error, 0, effects);
@@ -229,129 +258,11 @@ impl Producer {
         self.needs_rebuild = true;
     }
 
-    /// Requests metadata from the least loaded broker, or waits for the backoff or for a connection.
-    #[cold]
-    pub(super) fn request_metadata(&mut self, effects: &mut impl ProducerEffects) {
-        let now = effects.now();
-        self.wants_metadata = false;
-        self.metadata_waits = false;
-        if self.refresh.is_in_flight {
-            return;
-        }
-        if self.refresh.not_before > now {
-            return self.set_timer(Timer::Metadata, 0, self.refresh.not_before, effects);
-        }
-        let (first, count) = (self.refresh.next_broker, self.connections.len());
-        self.refresh.next_broker = (first + 1) % count;
-        let connections = &self.connections;
-        let in_state = |state| {
-            (first..count)
-                .chain(0..first)
-                .filter(move |&broker| connections[broker].state == state)
-        };
-        let load = |&broker: &usize| connections[broker].in_flight.count;
-        let least_loaded = in_state(State::Open).min_by_key(load);
-        if let Some(broker) =
-            least_loaded.filter(|broker| load(broker) < self.settings.max_in_flight)
-        {
-            self.refresh.is_in_flight = true;
-            return self.send_without_records(RequestKind::Metadata, broker, effects);
-        }
-        self.metadata_waits = least_loaded.is_some();
-        let is_connecting = in_state(State::Connecting)
-            .chain(in_state(State::CheckingApiVersions))
-            .next()
-            .is_some();
-        let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
-        if let Some(broker) = closed.filter(|_| !is_connecting) {
-            let no_broker_available = connections[broker].retry_at > now && least_loaded.is_none();
-            if no_broker_available && self.settings.rules.rebootstrap && self.metadata != 0 {
-                self.rebootstrap(now);
-            }
-            self.reconnect(broker, effects);
-        }
-        self.set_timer(
-            Timer::Metadata,
-            0,
-            now + self.settings.reconnect_backoff,
-            effects,
-        );
-    }
-
-    /// Drops the metadata and starts again with the bootstrap servers, which have no backoff (KIP-1102).
-    fn rebootstrap(&mut self, now: SimTime) {
-        self.metadata = 0;
-        self.needs_rebuild = true;
-        for queue in &mut self.queues.all {
-            queue.metadata = 0;
-            queue.leader = NONE;
-        }
-        for connection in &mut self.connections {
-            connection.failures = 0;
-            connection.attempts = 0;
-            connection.retry_at = now;
-        }
-    }
-
     pub(super) fn on_api_versions(&mut self, broker: usize) {
         let connection = &mut self.connections[broker];
         connection.state = State::Open;
         connection.failures = 0;
         self.needs_rebuild = true;
-    }
-
-    /// Handles a Metadata response. `metadata` is its version number; a higher one is newer.
-    #[cold]
-    pub(super) fn on_metadata(&mut self, metadata: u32, effects: &mut impl ProducerEffects) {
-        self.refresh.is_in_flight = false;
-        if metadata > self.metadata {
-            self.metadata = metadata;
-            self.needs_rebuild = true;
-            self.refresh.unchanged_responses = 0;
-        } else {
-            self.refresh.unchanged_responses += 1;
-            // The producer repeats the request until every partition with a batch has a leader.
-            self.wants_metadata = self
-                .queues
-                .all
-                .iter()
-                .any(|queue| queue.state == QueueState::Leaderless);
-        }
-        self.refresh.not_before =
-            effects.now() + self.settings.backoff(self.refresh.unchanged_responses);
-        self.set_timer(
-            Timer::Metadata,
-            0,
-            effects.now() + self.settings.metadata_max_age,
-            effects,
-        );
-    }
-
-    /// Looks up the leader of a partition in a metadata version. With KIP-951 a new leader ends the backoff.
-    #[cold]
-    pub(super) fn update_leader(
-        &mut self,
-        partition: u32,
-        metadata: u32,
-        effects: &mut impl ProducerEffects,
-    ) {
-        let mut leader = effects.leader(metadata, partition);
-        let queue = &mut self.queues[partition];
-        // Only a rebootstrap lets older metadata through.
-        if leader.is_some_and(|leader| leader.epoch < queue.leader_epoch) {
-            if self.settings.rules.forgets_leader_epochs {
-                effects.leader_epoch_fell(partition);
-            } else {
-                leader = None;
-            }
-        }
-        queue.metadata = metadata;
-        queue.leader = leader.map_or(NONE, |leader| leader.broker);
-        if let Some(leader) = leader.filter(|leader| leader.epoch != queue.leader_epoch) {
-            queue.leader_epoch = leader.epoch;
-            if self.settings.rules.leader_discovery {
-                queue.retry_at = effects.now();
-            }
-        }
+        self.wants_metadata |= self.metadata_waits;
     }
 }

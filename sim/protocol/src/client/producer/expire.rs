@@ -54,6 +54,14 @@ impl Producer {
         if self.settings.rules.delivery_timeout {
             next_expiry = next_expiry.min(self.expire_in_flight(effects.now(), effects));
         }
+        // librdkafka gives up a request together with its first record (`rd_kafka_ProduceRequest`).
+        if self.settings.rules.is_librdkafka {
+            for broker in 0..self.connections.len() {
+                if self.batches_sent_to(broker).any(|it| it.expired_in_flight) {
+                    self.close(broker, ProduceError::RequestTimedOut, effects);
+                }
+            }
+        }
         self.set_timer(Timer::Expiry, 0, next_expiry, effects);
         self.needs_rebuild = true;
     }

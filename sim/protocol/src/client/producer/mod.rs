@@ -1,7 +1,7 @@
 //! Kafka's Java producer: `RecordAccumulator`, `Sender` and `NetworkClient`.
 //!
 //! A record passes through `accumulate` (into a batch), `queue`, `send` (into a request) and `outcome`
-//! or `expire`. `connections` handles connections and metadata.
+//! or `expire`. `connections` opens and closes connections, and `refresh` requests metadata.
 //!
 //! Each broker has a *ready list*: the partitions that it leads and whose first batch may be sent.
 //! Every `metadata: u32` is a version number of [`VersionedLeaders`](super::VersionedLeaders).
@@ -12,16 +12,18 @@ mod connections;
 mod expire;
 mod outcome;
 mod queue;
+mod refresh;
 mod send;
 mod sticky;
 #[cfg(test)]
 mod tests;
 
 use self::blocked::BlockedQueue;
-use self::connections::{Connection, MetadataRefresh};
+pub use self::blocked::Shortage;
+use self::connections::{Connection, State};
 use self::queue::PartitionQueues;
+use self::refresh::MetadataRefresh;
 pub use self::sticky::StickyPartitioner;
-use super::FirstRefresh;
 use super::batch::{BatchTable, ProducerBatch, RequestKind};
 use super::metadata::Leader;
 use super::settings::ProducerSettings;
@@ -36,7 +38,7 @@ pub enum Timer {
     Linger,
     /// A request to a broker may have timed out, or the reconnect backoff ends.
     Connection,
-    /// The backoff of a batch ends, or a record has waited `max.block.ms` for memory.
+    /// The backoff of a batch ends, or a record has been blocked for `max.block.ms`.
     Retry,
     /// A batch may have reached `delivery.timeout.ms`.
     Expiry,
@@ -73,6 +75,12 @@ pub trait ProducerEffects {
     /// Returns the leader of a partition in a metadata version.
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader>;
 
+    /// Whether a metadata version has the address of a broker.
+    fn lists(&self, metadata: u32, broker: usize) -> bool;
+
+    /// Returns a random number from `0..count`.
+    fn draw(&mut self, count: usize) -> usize;
+
     /// The producer has accepted a leader whose epoch is older than one that it has seen.
     fn leader_epoch_fell(&mut self, partition: u32);
 
@@ -82,13 +90,13 @@ pub trait ProducerEffects {
     /// The timeout with the name `setting` has ended a wait of this partition's records.
     fn timed_out(&mut self, partition: u32, setting: &'static str);
 
-    /// Records were added to a batch. If `was_blocked`, they are the oldest that waited for memory.
+    /// Records were added to a batch. If `was_blocked`, they are the oldest blocked ones.
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool);
 
-    /// Records began to wait for `buffer.memory`.
-    fn blocked(&mut self, partition: u32, records: u32);
+    /// Records began to wait in `KafkaProducer.send`.
+    fn blocked(&mut self, partition: u32, records: u32, shortage: Shortage);
 
-    /// Records waited `max.block.ms` for memory, and were never accepted.
+    /// Records were blocked for `max.block.ms`, and were never accepted.
     fn refused(&mut self, partition: u32, records: u32);
 
     /// Records are about to fail because each is larger than this setting.
@@ -132,9 +140,9 @@ pub struct Producer {
     needs_rebuild: bool,
     /// It must request metadata at the end of the current call.
     wants_metadata: bool,
-    /// A metadata request is due, but every open connection is full.
+    /// A metadata request is due, and waits for a connection that has room.
     metadata_waits: bool,
-    /// `blocked` is not empty: some records wait for `buffer.memory`.
+    /// `blocked` is not empty: some records wait for metadata or memory.
     has_blocked: bool,
     batches: BatchTable,
     settings: ProducerSettings,
@@ -149,7 +157,7 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// Returns a producer that is connected to all brokers and has the metadata version `metadata`.
+    /// Returns a producer without connections that has the metadata version `metadata`.
     pub fn new(
         mut settings: ProducerSettings,
         partitions: std::ops::Range<u32>,
@@ -196,7 +204,7 @@ impl Producer {
         self.batches.len() + self.blocked.len()
     }
 
-    /// Whether records wait for `buffer.memory`. In Kafka, `send` blocks the application meanwhile.
+    /// Whether records wait for metadata or memory. In Kafka, `send` blocks the application meanwhile.
     pub fn is_blocked(&self) -> bool {
         self.has_blocked
     }
@@ -206,10 +214,20 @@ impl Producer {
         self.queues[partition].records
     }
 
-    /// Starts the timer for `metadata.max.age.ms`.
-    pub fn start(&mut self, refresh: FirstRefresh, effects: &mut impl ProducerEffects) {
-        self.refresh.next_broker = refresh.broker.into();
-        self.set_timer(Timer::Metadata, 0, refresh.at, effects);
+    /// Starts a producer that has been running, and so is connected to the leaders of its partitions.
+    /// Its metadata reaches `metadata.max.age.ms` at `first_refresh`.
+    pub fn start(&mut self, first_refresh: SimTime, effects: &mut impl ProducerEffects) {
+        for partition in self.queues.partitions.clone() {
+            if let Some(leader) = effects.leader(self.metadata, partition) {
+                self.connections[leader.broker as usize].state = State::Open;
+            }
+        }
+        self.set_timer(Timer::Metadata, 0, first_refresh, effects);
+    }
+
+    /// Whether it can send requests to a broker without connecting first.
+    pub fn is_connected(&self, broker: usize) -> bool {
+        self.connections[broker].state == State::Open
     }
 
     /// Handles a timer from [`ProducerEffects::schedule`].

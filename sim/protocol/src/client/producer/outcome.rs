@@ -32,6 +32,9 @@ impl Producer {
                     let id = next;
                     next = self.batches[id].next_in_request;
                     self.batches[id].error = error;
+                    if error == Some(ProduceError::RequestTimedOut) {
+                        effects.timed_out(self.batches[id].partition, "request.timeout.ms");
+                    }
                     match error {
                         Some(error) => self.on_attempt_failed(id, error, metadata, effects),
                         None => self.on_acknowledged(id, broker, effects),

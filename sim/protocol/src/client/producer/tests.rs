@@ -1,9 +1,8 @@
 //! Each rule of the producer, against scripted brokers.
 
-use super::{Producer, ProducerEffects, Timer};
+use super::{Producer, ProducerEffects, Shortage, State, Timer};
 use crate::Acks;
 use crate::ProduceError::{self, *};
-use crate::client::FirstRefresh;
 use crate::client::{
     ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders,
 };
@@ -52,6 +51,8 @@ struct World {
     pending: Vec<Pending>,
     /// Sequence numbers of the sent batches that began a producer epoch.
     epochs: Vec<u32>,
+    /// How often the producer has chosen a broker.
+    choices: usize,
 }
 
 impl World {
@@ -119,6 +120,19 @@ impl ProducerEffects for World {
         self.leaders.leader(metadata, partition - FIRST)
     }
 
+    fn lists(&self, metadata: u32, broker: usize) -> bool {
+        self.leaders.lists(metadata, broker)
+    }
+
+    /// Chooses the three brokers in turn, and gives backoffs no jitter.
+    fn draw(&mut self, count: usize) -> usize {
+        if count != 3 {
+            return count / 2;
+        }
+        self.choices += 1;
+        (self.choices - 1) % count
+    }
+
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.record(Action::Acknowledged(batch.records));
     }
@@ -132,7 +146,7 @@ impl ProducerEffects for World {
 
     fn accepted(&mut self, _: u32, _: u32, _: bool) {}
 
-    fn blocked(&mut self, _: u32, _: u32) {}
+    fn blocked(&mut self, _: u32, _: u32, _: Shortage) {}
 
     fn created(&mut self) {}
 
@@ -167,7 +181,7 @@ const RECORD: u32 = 100;
 const FIRST: u32 = 7;
 
 impl Test {
-    /// Partitions 0, 1, … are led by these brokers, of which there are three.
+    /// Partitions 0, 1, … are led by these brokers, of which there are three. All are connected.
     fn new(leaders: &[u32], change: impl FnOnce(&mut ProducerSettings)) -> Test {
         let mut settings = ProducerSettings {
             linger: SimDuration::ZERO,
@@ -178,7 +192,10 @@ impl Test {
         let partitions = FIRST..FIRST + leaders.len() as u32;
         let leaders =
             VersionedLeaders::new(1, leaders.iter().map(|&broker| Leader { broker, epoch: 0 }));
-        let producer = Producer::new(settings, partitions, 3, leaders.newest());
+        let mut producer = Producer::new(settings, partitions, 3, leaders.newest());
+        for connection in &mut producer.connections {
+            connection.state = State::Open;
+        }
         let world = World {
             leaders,
             ..World::default()
@@ -606,13 +623,8 @@ fn without_a_leader_records_wait_for_one() {
 #[test]
 fn metadata_is_refreshed_when_it_is_old() {
     let mut test = Test::new(&[0], |_| {});
-    test.producer.start(
-        FirstRefresh {
-            at: SimTime::from_millis(300_000),
-            broker: 0,
-        },
-        &mut test.world,
-    );
+    test.producer
+        .start(SimTime::from_millis(300_000), &mut test.world);
     assert_eq!(test.until(299_999).actions(), []);
     assert_eq!(test.until(300_000).actions(), [asked(0)]);
     test.respond_with(0, None, 1);
@@ -713,17 +725,17 @@ fn a_killed_broker_is_noticed_immediately() {
 }
 
 #[test]
-fn a_producer_that_reaches_no_broker_forgets_the_leaders() {
-    let first_request = |rebootstrap| {
-        let mut test = Test::new(&[0], |settings| settings.rules.rebootstrap = rebootstrap);
-        test.append(0, 1).disconnect(0).disconnect(1).disconnect(2);
-        // The old leader is back.
-        test.until(1_000).actions();
-        test.producer.on_connected(0, &mut test.world);
-        test.respond(0, None).until(1_100).actions().remove(1)
-    };
-    assert_eq!(first_request(false), sent(0, &[(0, 1, 0)]));
-    assert_eq!(first_request(true), asked(0));
+fn a_producer_that_reaches_no_broker_blocks_until_it_has_metadata_again() {
+    let mut test = Test::new(&[0], |settings| settings.max_block = ms(500));
+    // Its metadata lists only broker 0. The bootstrap servers are all three.
+    test.world.leaders.set_fenced(1, 1, true);
+    test.world.leaders.set_fenced(1, 2, true);
+    assert_eq!(test.disconnect(0).actions()[1..], [asked(1)]);
+    test.append(0, 1).until(400).append(0, 2);
+    assert_eq!(test.until(600).timed_actions(), [(500, Action::Refused(1))]);
+    let changed = test.world.elect(1, 1);
+    test.respond_with(1, None, changed);
+    assert_eq!(test.actions(), [sent(1, &[(0, 2, 0)])]);
 }
 
 #[test]
@@ -859,7 +871,7 @@ fn a_full_connection_takes_no_metadata_request_but_prevents_a_rebootstrap() {
             .contains(&asked(0))
     );
     assert_eq!(
-        test.respond(0, None).actions(),
+        test.until(100).respond(0, None).actions().split_off(1),
         [Action::Acknowledged(1), asked(0)],
         "metadata goes before records (`NetworkClient.isReady`)"
     );
@@ -867,11 +879,20 @@ fn a_full_connection_takes_no_metadata_request_but_prevents_a_rebootstrap() {
 
 #[test]
 fn a_rebootstrap_needs_all_brokers_in_their_reconnect_backoff() {
-    for (millis, forgets) in [(49, true), (50, false)] {
-        let mut test = Test::new(&[0], |_| {});
-        test.disconnect(0).until(millis).disconnect(1).disconnect(2);
+    for (millis, forgets) in [(101, true), (100, false)] {
+        let mut test = Test::new(&[0], |settings| settings.reconnect_backoff = ms(millis));
+        // The first request for metadata fails, and the next is due after 100 ms.
+        test.disconnect(0).disconnect(1).disconnect(2).until(100);
         assert_eq!(test.producer.metadata == 0, forgets, "{millis} ms");
     }
+}
+
+#[test]
+fn five_minutes_without_metadata_cause_a_rebootstrap() {
+    let mut test = Test::new(&[0], |_| {});
+    test.disconnect(0).disconnect(1).disconnect(2);
+    assert_ne!(test.until(300_000).producer.metadata, 0);
+    assert_eq!(test.until(302_000).producer.metadata, 0);
 }
 
 #[test]
