@@ -12,6 +12,7 @@ use itertools::Itertools;
 use crate::common::{assert_has, plan_of, run};
 
 /// One producer gives up after the crash, and the other waits beyond the end of the run.
+/// Newer clients would block in `send()` instead.
 const OUTAGE: &str = r#"
 title = "the only broker is paused, and later stops for good"
 duration = "10s"
@@ -24,6 +25,7 @@ fault = [
 
 [[producer]]
 name = "hasty"
+client.version = "3.9"
 acks = 1
 arrivals = { kind = "poisson", rate = "100/s" }
 request.timeout.ms = "1s"
@@ -31,6 +33,7 @@ delivery.timeout.ms = "2s"
 
 [[producer]]
 name = "patient"
+client.version = "3.9"
 acks = "all"
 arrivals = { kind = "poisson", rate = "50/s" }
 delivery.timeout.ms = "20d"
