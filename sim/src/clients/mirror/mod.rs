@@ -217,6 +217,11 @@ impl MirrorTask {
             Some(step) => (clients.cx.now, step),
             None => return,
         };
+        // The flush of this timer may have succeeded.
+        if matches!(step, Step::Task(_, TaskStep::FlushTimeout)) && self.flush_deadline != Some(now)
+        {
+            return;
+        }
         let event = Event::Mirror {
             kind: step.name(),
             actor: &self.spec.name,
@@ -228,7 +233,6 @@ impl MirrorTask {
             Step::Task(_, TaskStep::Poll) if !self.is_running() => {}
             Step::Task(_, TaskStep::Poll) => self.poll(clients),
             Step::Task(_, TaskStep::Flush) => self.begin_flush(clients),
-            Step::Task(_, TaskStep::FlushTimeout) if self.flush_deadline != Some(now) => {}
             Step::Task(_, TaskStep::FlushTimeout) => self.end_flush(now),
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
             Step::SampleSent(next) => {
