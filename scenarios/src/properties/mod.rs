@@ -196,7 +196,8 @@ impl Properties {
         is_overridden: impl Fn(&Layer) -> bool,
         is_ignored: impl Fn(&str) -> bool,
     ) -> Vec<String> {
-        if self.simulated.is_empty() && self.not_simulated.is_empty() {
+        if self.simulated.is_empty() && self.not_simulated.is_empty() && self.file_notes.is_empty()
+        {
             return Vec::new();
         }
         let layers = self.simulated.values().flat_map(|it| &it.layers);
