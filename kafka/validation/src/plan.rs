@@ -446,7 +446,7 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
             ),
             ("more than one [[mirror]]", spec.lag.mirrors.len() > 1),
             (
-                "a change by `defects` or `fixed`",
+                "a change by `defects` or `fixed`, unlike the option --fixed,",
                 spec.profile.defects != version.profile.defects,
             ),
         ],
