@@ -118,7 +118,8 @@ fn setting_a_documented_default_changes_nothing() {
     let text =
         "title = 'T'\nduration = '1s'\nbrokers = 1\ncompare = 'kafka-4.4'\nbroker = [{ id = 1 }]
         topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]
-        producer = [{ name = 'p', topic = 'a', 'timestamp.unit' = 'ms', arrivals = { kind = 'paused', rate = '1/s' } }]
+        producer = [{ name = 'p', topic = 'a', 'timestamp.unit' = 'ms', arrivals = { kind = 'paused', rate = '1/s' } },
+            { name = 'rd', topic = 'a', rate = '1/s', client.library = 'librdkafka' }]
         consumer = [{ name = 'c', topic = 'a' }]
         mirror = [{ name = 'm', source = 'a', target = 'b' }]
         share-group = [{ name = 's', topic = 'a' }]
@@ -152,6 +153,10 @@ fn setting_a_documented_default_changes_nothing() {
         {
             let Some(default) = value.get("default").filter(|_| key != "kind") else {
                 continue;
+            };
+            let table = match key.as_str() {
+                "socket.timeout.ms" => "producer.rd",
+                _ => table,
             };
             match scenario.with_overrides(&[(format!("{table}.{key}"), default.to_string())]) {
                 Ok(changed) => assert_eq!(spec(&changed), spec(&scenario), "{table}.{key}"),

@@ -60,8 +60,9 @@ fn requests_without_responses_are_counted_and_told_apart() {
 #[test]
 fn a_wait_for_a_connection_names_its_setting() {
     let replay = "replay zone-cut.toml --set broker.session.timeout.ms=4s";
+    // With acks=all, the request for metadata can wait behind a write until the election.
     run(&format!(
-        "{replay} --set producer.app.request.timeout.ms=2s"
+        "{replay} --set producer.app.request.timeout.ms=2s --set producer.app.acks=1"
     ))
     .code(1)
     .out_has("socket.connection.setup.timeout.ms expired");

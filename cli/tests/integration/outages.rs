@@ -200,10 +200,11 @@ fn a_mirror_shows_the_outage_of_its_target() {
 
 #[test]
 fn records_that_never_arrive_wait_until_the_next_is_done() {
-    // The producer finds the new leader after its metadata expires.
+    // The producer finds the new leader after its metadata expires. A newer client would keep
+    // reconnecting to the old one.
     let scenario = "title = 't'\nduration = '200s'\nbrokers = 3\n\
         topic = [{ name = 't', replicas = [1, 2, 3] }]\n\
-        producer = [{ name = 'p', rate = '5/s', acks = '0', metadata.max.age.ms = '20s' }]\n\
+        producer = [{ name = 'p', rate = '5/s', acks = '0', metadata.max.age.ms = '20s', client.version = '2.3' }]\n\
         fault = [{ name = 'f', kind = 'partition', from = 1, at = '10s', for = '1h' }]";
     let outage_s = seconds(&results(scenario, "", 3), "unavailable_ms_max");
     assert!((7.0..70.0).contains(&outage_s), "{outage_s}");

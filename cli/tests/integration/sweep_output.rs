@@ -6,7 +6,7 @@ use crate::common::{Lab, SMALL, unwrapped};
 #[test]
 fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
     let lab = Lab::new();
-    let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches";
+    let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches --profile kafka-2.8 --profile kafka-4.4";
     let got = lab.run_line(command).code(0).out_has("records were lost");
     assert_eq!(got.out.matches("with loss").count(), 4, "{}", got.shown());
     got.out_has("fetches");
@@ -107,7 +107,7 @@ fn the_longest_wait_of_a_sweep_is_a_maximum() {
         .code(1)
         .out_has("longest wait, maximum of 10 seeds")
         .out_has("15.11 s")
-        .out_has("✗ 4/10");
+        .out_has("✗ 1/10");
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
     let keys = "--vary broker.session.timeout.ms=4s,6s,9s --vary producer.app.request.timeout.ms=2s,5s,8s,30s";
     let got = run_in(
         &lab,
-        &format!("sweep zone-cut.toml {keys} --seeds 8 --out o"),
+        &format!("sweep zone-cut.toml {keys} --set producer.app.acks=1 --seeds 8 --out o"),
     )
     .code(1)
     .out_has("3 of 12 combinations pass");

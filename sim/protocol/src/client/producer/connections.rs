@@ -236,6 +236,11 @@ impl Producer {
         let backoff = settings.reconnect_backoff(connection.failures.into());
         let (first, max) = (settings.reconnect_backoff, settings.reconnect_backoff_max);
         connection.retry_at = effects.now() + jitter(backoff, first, max, effects);
+        // A refresh that another connection can take has not failed.
+        let has_room = |it: &Connection| {
+            it.state == State::Open && it.in_flight.count < settings.max_in_flight
+        };
+        let may_fail_refresh = self.refresh.is_in_flight || !self.connections.iter().any(has_room);
         let mut failed = Vec::new();
         for request in requests.into_iter().rev() {
             let kind = self.batches[request].kind;
@@ -247,7 +252,7 @@ impl Producer {
             }
         }
         effects.close(broker);
-        if self.settings.rules.disconnect_delays_refresh {
+        if may_fail_refresh && self.settings.rules.disconnect_delays_refresh {
             self.back_off_if_due(effects);
         }
         // There is no response, so there is no metadata version (0).
