@@ -41,7 +41,7 @@ impl From<&Node> for DrawnNode {
         match node {
             Node::Broker(id) => DrawnNode::Broker(*id),
             Node::Client(_) => DrawnNode::Clients,
-            Node::Controller => DrawnNode::Controller,
+            Node::Controller | Node::Voter(_) => DrawnNode::Controller,
         }
     }
 }

@@ -274,7 +274,9 @@ fn is_change(kind: &str) -> bool {
 /// Returns the node in whose column an event is marked.
 fn subject(event: &Event<'_>, description: &Description) -> Option<Node> {
     match event {
-        Event::Change(Change::Election(_) | Change::Elr { .. }) => Some(Node::Controller),
+        Event::Change(Change::Election(_) | Change::Elr { .. } | Change::Controller { .. }) => {
+            Some(Node::Controller)
+        }
         Event::Change(Change::Isr(it)) if it.by != IsrAuthor::Leader => Some(Node::Controller),
         _ => description
             .brokers
@@ -293,7 +295,7 @@ fn label(node: &Node) -> String {
     match node {
         Node::Broker(id) => format!("b{id}"),
         Node::Client(name) => name.clone(),
-        Node::Controller => "ctrl".to_owned(),
+        Node::Controller | Node::Voter(_) => "ctrl".to_owned(),
     }
 }
 

@@ -75,6 +75,9 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::Operation(fault) => format!("the steps of \"{fault}\" did not finish"),
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),
+        CutShort::NoMajority => {
+            "it ended without a controller, because the voters had no majority".to_owned()
+        }
         CutShort::Records => "records were still waiting".to_owned(),
         CutShort::NoLeader(it) => format!("{} ended without a leader", name(it)),
         CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),

@@ -276,6 +276,7 @@ impl Scenario {
             FileKind::Settings.check(file)?;
             properties.read(file, self.file())?;
         }
+        properties.place_voters(self.file(), &self.blueprint.brokers);
         let mut scenario = self.with_layers(properties.layers(self.file()))?;
         scenario.input.properties = Arc::new(properties);
         Ok(scenario)

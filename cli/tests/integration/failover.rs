@@ -50,7 +50,7 @@ fn a_delay_that_outlasts_its_fault_does_not_violate_recovery() {
 
 #[test]
 fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
-    let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
+    let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --set partition.packets=held --no-files --format json";
     let metrics = &Lab::new().run_line(line).code(0).json()["cells"][0]["metrics"];
     assert_eq!(metrics["records_lost"]["max"], 5140.0);
     // Its followers leave it at 38.6 s, and it learns of that at 90 s.
@@ -181,4 +181,73 @@ fn lag_and_membership_are_right_around_an_unclean_election() {
     lab.run_line("isrlab trace s.toml --kind Metadata").code(0);
     lab.run_line("isrlab sweep s.toml --no-files --vary unclean.leader.election.enable=true,false")
         .out_has("pass with loss");
+}
+
+#[test]
+fn the_voters_come_from_a_users_files() {
+    let lab = lab();
+    let scenario = lab.read("combined-nodes.toml");
+    lab.write(
+        "s.toml",
+        scenario.replace("controller.voters = [1, 2, 3]", "racks = ['a', 'b']"),
+    );
+    let replay = |file: &str| {
+        run_in(
+            &lab,
+            &format!("replay s.toml --no-files --properties {file}"),
+        )
+    };
+    replay("combined.properties")
+        .code(0)
+        .out_has("There was no controller, because the voters had no majority");
+    for (text, note) in [
+        (
+            "env:\n  KAFKA_PROCESS_ROLES: broker,controller\n  KAFKA_CONTROLLER_QUORUM_VOTERS: 0@a:1,1@b:1",
+            "= [1, 2]",
+        ),
+        (
+            "process.roles=broker,controller\ncontroller.quorum.voters=3@c:1",
+            "= [3]",
+        ),
+        (
+            "process.roles=broker\ncontroller.quorum.bootstrap.servers=a:1,b:1,c:1",
+            r#"= ["rack a", "rack b", "rack a"]"#,
+        ),
+        (
+            "kind: KafkaNodePool\nspec:\n  replicas: 3\n  roles: [controller, broker]",
+            "= [1, 2, 3]",
+        ),
+        (
+            "controller:\n  replicaCount: 1\n  controllerOnly: true",
+            r#"= ["rack a"]"#,
+        ),
+        ("controller:\n  replicaCount: 5", "do not say which"),
+        ("process.roles=broker,controller", "do not say which"),
+    ] {
+        lab.write("nodes", text);
+        replay("nodes").err_has(note);
+    }
+}
+
+#[test]
+fn a_topic_decides_about_its_unclean_elections() {
+    let lab = lab();
+    lab.write("brokers.properties", "unclean.leader.election.enable=true");
+    lab.write("t.yaml", "kind: KafkaTopic\nspec: {topicName: orders, config: {unclean.leader.election.enable: false}}");
+    for profile in ["kafka-2.8", "kafka-4.4"] {
+        let replay = format!("replay unclean-topic.toml --no-files --profile {profile}");
+        run_in(&lab, &replay).code(0).out_has("unclean");
+        let options = "--properties t.yaml --properties brokers.properties";
+        run_in(&lab, &format!("{replay} {options}")).out_has("orders-0 ended without a leader");
+    }
+}
+
+#[test]
+fn the_output_says_why_a_broker_gave_up() {
+    run("replay registration-timeout.toml")
+        .code(0)
+        .out_has("It could not register within initial.broker.registration.timeout.ms (");
+    run("replay shutdown-timeout.toml")
+        .code(0)
+        .out_has("Broker 3 gave up and exited at 310.000 s. No controller approved its shutdown");
 }

@@ -151,13 +151,13 @@ impl Handlers {
             hosts: (0..bounds.brokers.into()).map(host).collect(),
             min_insync_replicas: bounds.min_isr.into(),
             min_isr_capped_by: None,
+            unclean_leader_election: false,
             fetcher: 0,
             cached_bytes: u64::MAX,
             max_message_bytes: u32::MAX,
             segment_bytes: u32::MAX,
         };
         let settings = ReplicationSettings {
-            unclean_leader_election: false,
             auto_leader_rebalance: false,
             replica_fetch_max_bytes: 1,
             ..profile.defaults.without_races()
@@ -374,6 +374,7 @@ fn produce(broker: &mut Broker, producer: u32, cx: &mut Context<'_>) {
     let request = ProduceRequest {
         kind: RequestKind::Produce,
         correlation: 0,
+        timeout: cx.config.settings.request_timeout,
         batches: vec![batch],
         metadata: 0,
     };

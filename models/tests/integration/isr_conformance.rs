@@ -93,6 +93,7 @@ impl Shape {
         };
         ClusterSpec {
             timer_phases: TimerPhases::Fixed,
+            quorum: Default::default(),
             controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
             outage_threshold: isrlab_sim::history::OUTAGE_THRESHOLD,
             ends_after_recovery: false,
@@ -110,6 +111,7 @@ impl Shape {
                     replicas: (1..=followers as i32 + 1).collect(),
                     start,
                     min_insync_replicas: None,
+                    unclean_leader_election: None,
                 }],
             }],
             producers: vec![producer],

@@ -148,6 +148,8 @@ fn map_brokers(file: &mut ScenarioFile, count: usize, new_id: NewId<'_>) {
             ids.retain_mut(|id| map_id(id, new_id));
         }
     }
+    file.voters.retain_mut(|node| map_node(node, new_id));
+    file.active_voter.take_if(|node| !map_node(node, new_id));
     file.links.retain(|_, link| {
         let mut ids = link.broker.iter_mut().chain(&mut link.client_broker);
         ids.all(|id| map_id(id, new_id))
@@ -192,6 +194,14 @@ fn map_id(id: &mut i32, new_id: NewId<'_>) -> bool {
     new_id(*id).map(|new| *id = new).is_some()
 }
 
+/// Returns whether the node stays.
+fn map_node(node: &mut Node, new_id: NewId<'_>) -> bool {
+    match node {
+        Node::Broker(id) => map_id(id, new_id),
+        _ => true,
+    }
+}
+
 /// Returns whether the fault still has its brokers.
 fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
     if let Some(ids) = &mut fault.replicas {
@@ -207,10 +217,7 @@ fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
     }
     let has_sides = [&mut fault.from, &mut fault.to].into_iter().all(|side| {
         let was_empty = side.is_empty();
-        side.retain_mut(|node| match node {
-            Node::Broker(id) => map_id(id, new_id),
-            _ => true,
-        });
+        side.retain_mut(|node| map_node(node, new_id));
         was_empty || !side.is_empty()
     });
     let broker = match &mut fault.broker {

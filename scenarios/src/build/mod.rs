@@ -12,6 +12,7 @@ mod lag;
 mod links;
 mod mirror;
 mod placement;
+mod quorum;
 mod reassignment;
 mod recorded;
 pub(crate) mod rules;
@@ -79,7 +80,7 @@ pub(crate) struct Blueprint {
     pub expectations: Vec<Expectation>,
     pub sweep: Option<SweepSpec>,
     /// Sorted by id.
-    brokers: Vec<BrokerSpec>,
+    pub brokers: Vec<BrokerSpec>,
     topics: Vec<TopicSpec>,
     /// A table with `count = N` adds N producers (clones). The client settings depend on the
     /// profile, and are set later.
@@ -187,6 +188,7 @@ impl Blueprint {
             consumers: clients::consumers(self, &profile)?,
             links: links::build(self)?,
             controller_link: links::controller(self),
+            quorum: Default::default(),
             faults: self.faults.clone(),
             lag: self.lag.clone(),
             invariants: self.invariants_under(&profile),
@@ -198,6 +200,7 @@ impl Blueprint {
                 .any(|table| table.violates.is_some() && table.at.is_some()),
         };
         share::apply_settings(self, &settings, &mut spec)?;
+        quorum::apply(self, &mut spec)?;
         storage::apply(self, &cluster, &mut spec)?;
         throttle::apply(self, &settings, &mut spec)?;
         spec.check().map_err(|error| {

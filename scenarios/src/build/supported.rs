@@ -13,12 +13,14 @@ pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
         "replica.lag.max.messages" => {
             profile.isr_profile == IsrProfile::MaxMessages || profile.custom.is_some()
         }
-        "broker.heartbeat.interval.ms" | "broker.session.timeout.ms" => {
-            !profile.controller.has_zookeeper()
-        }
+        "broker.heartbeat.interval.ms"
+        | "broker.session.timeout.ms"
+        | "initial.broker.registration.timeout.ms" => !profile.controller.has_zookeeper(),
         "zookeeper.session.timeout.ms" | "controller.partition.time" => {
             profile.controller.has_zookeeper()
         }
+        "controller.socket.timeout.ms" => profile.controller.alter_partition_version().is_some(),
+        _ if key.starts_with("controller.quorum.") => !profile.controller.has_zookeeper(),
         _ if key.starts_with("socket.connection.setup.") => profile.has_setup_timeout,
         _ => true,
     }

@@ -48,6 +48,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
             replicas,
             start: start.clone(),
             min_insync_replicas,
+            unclean_leader_election: table.unclean_leader_election,
         };
         topics.push(TopicSpec {
             name: table.name.clone(),

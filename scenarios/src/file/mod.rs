@@ -65,6 +65,7 @@ pub use value::*;
 pub use write::*;
 
 const BROKERS_MAX: u32 = 1_000;
+pub(crate) const VOTERS_MAX: usize = 15;
 
 /// Maximum length of an array of tables, and of the event lists of share groups.
 pub(crate) const TABLES_MAX: u32 = 10_000;
@@ -133,6 +134,10 @@ pub struct ScenarioFile {
     /// `fixed`, they start with the run. Default: `"random"`.
     #[serde(rename = "timer.phases")]
     pub timer_phases: Option<TimerPhases>,
+    /// With `dropped`, connections [wait for TCP to retransmit](limits.md#dropped-packets) after a
+    /// `partition` fault. With `held`, messages arrive as soon as it ends. Default: `"dropped"`.
+    #[serde(rename = "partition.packets")]
+    pub partition_packets: Option<Packets>,
     /// Number of brokers, with ids from 1. Default: the `[[broker]]` tables.
     #[serde(rename = "brokers")]
     #[schemars(range(min = 1, max = BROKERS_MAX))]
@@ -142,6 +147,20 @@ pub struct ScenarioFile {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = BROKERS_MAX), inner(pattern(NAME_PATTERN)))]
     pub racks: Vec<String>,
+    /// The voters of the [controller quorum](../guides/scenario.md#the-controller-quorum). A broker's id
+    /// is a combined node, `"rack a"` a dedicated voter there, and `"controller"` one in no rack.
+    ///
+    /// Profiles with ZooKeeper ignore them. Default: one controller in no rack.
+    #[serde(
+        rename = "controller.voters",
+        default,
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    #[schemars(length(max = VOTERS_MAX))]
+    pub voters: Vec<Node>,
+    /// The voter that is the active controller at time 0. Default: the seed decides.
+    #[serde(rename = "controller.active")]
+    pub active_voter: Option<Node>,
     /// The network card and the disk of every broker. Default: no limits.
     pub machine: Option<Machine>,
     /// Broker settings, the same on all brokers. Default: the defaults of each compared profile.

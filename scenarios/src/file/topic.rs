@@ -111,6 +111,9 @@ pub struct Topic {
     #[serde(rename = "min.insync.replicas")]
     #[schemars(range(min = 1))]
     pub min_insync_replicas: Option<u32>,
+    /// Replaces the brokers' setting for this topic. Default: from `[settings]`.
+    #[serde(rename = "unclean.leader.election.enable")]
+    pub unclean_leader_election: Option<bool>,
     /// The throttled leaders: `"*"`, `""`, or pairs such as `"0:1,1:2"`. Kafka's default for both
     /// lists is none. Default: all if no topic has this key, and otherwise none.
     #[serde(rename = "leader.replication.throttled.replicas")]

@@ -162,6 +162,31 @@ pub struct ReplicationSettings {
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub broker_session_timeout: SimDuration,
+    /// A starting KRaft broker exits if it cannot register for this long.
+    ///
+    /// It then stays down. If your brokers are restarted automatically, set a high value.
+    #[serde(
+        rename = "initial.broker.registration.timeout.ms",
+        with = "As::<Millis>"
+    )]
+    pub registration_timeout: SimDuration,
+    /// How long a leader waits for the controller's response to an ISR change.
+    ///
+    /// Then it sends the request again, on a new connection. From Kafka 2.7 on.
+    #[serde(rename = "controller.socket.timeout.ms", with = "As::<Millis>")]
+    pub controller_socket_timeout: SimDuration,
+    /// The `controller.voters` replace an active controller that is silent for this long.
+    #[serde(
+        rename = "controller.quorum.fetch.timeout.ms",
+        with = "As::<Millis<1>>"
+    )]
+    pub quorum_fetch_timeout: SimDuration,
+    /// Voters repeat a failed election after one to two times this.
+    #[serde(
+        rename = "controller.quorum.election.timeout.ms",
+        with = "As::<Millis<1>>"
+    )]
+    pub quorum_election_timeout: SimDuration,
     /// ZooKeeper ends a session that is silent for this long.
     ///
     /// It rounds up to the next tick of 3 s. The controller then moves its leaderships. Brokers
@@ -233,6 +258,10 @@ impl ReplicationSettings {
         leader_imbalance_check_interval_seconds: 300,
         broker_heartbeat_interval: millis(2_000),
         broker_session_timeout: millis(9_000),
+        registration_timeout: millis(60_000),
+        controller_socket_timeout: millis(30_000),
+        quorum_fetch_timeout: millis(2_000),
+        quorum_election_timeout: millis(1_000),
         zookeeper_session_timeout: millis(6_000),
         isr_check_period: None,
         // Measured with 1,000 partitions on Kafka 0.10.1.1.

@@ -104,6 +104,13 @@ pub enum Change {
     Unavailable(Unavailable),
     /// A step in the lifecycle of a broker.
     Broker(BrokerChange),
+    /// The `controller.voters` get or lose their active controller.
+    Controller {
+        /// Whether one is active from now on, or why not.
+        state: QuorumState,
+        /// The voter that is active, or was so last, such as `broker 1`.
+        voter: String,
+    },
     /// A fault begins. In events.csv, `fault` is its name.
     #[serde(rename = "fault")]
     FaultStarted {
@@ -181,6 +188,18 @@ pub struct BrokerChange {
     pub kind: BrokerChangeKind,
 }
 
+/// Whether the voters have an active controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum QuorumState {
+    /// One voter leads a majority.
+    Active,
+    /// The active voter is stopped, paused or cut off. The others can replace it.
+    Lost,
+    /// Too few voters run and reach each other. This lasts until a controller is active again.
+    NoMajority,
+}
+
 /// A period in which the brokers' state kept a partition from committing, for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Unavailable {
@@ -225,6 +244,12 @@ pub enum Unavailability {
     /// Fewer in-sync replicas than `min.insync.replicas`.
     #[strum(to_string = "ISR below min.insync.replicas")]
     UnderMinIsr,
+    /// A cut between the leader and all producers has ended, but TCP has not retransmitted yet.
+    #[strum(to_string = "producers wait for TCP")]
+    ProducersRetransmit,
+    /// The same for the follower with this `broker.id`, for which the high watermark waits.
+    #[strum(to_string = "follower {0} waits for TCP")]
+    FollowerRetransmits(i32),
     /// The high watermark waits for the follower with this `broker.id`, which is stopped, paused,
     /// cut off from the leader, or copying the log that it has just lost.
     #[strum(to_string = "waits for follower {0}")]

@@ -22,7 +22,7 @@ mod state;
 pub use cause::{Allowance, Cause};
 pub use change::{
     BrokerChange, BrokerIds, Change, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    LeaderChange, LocalRoleChange, Truncation, Unavailability, Unavailable,
+    LeaderChange, LocalRoleChange, QuorumState, Truncation, Unavailability, Unavailable,
 };
 pub use evaluation::{Evaluation, Evaluations};
 pub use lag::{Drained, LagParts, LagSample, QuietRises, TaskState};

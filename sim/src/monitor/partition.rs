@@ -196,8 +196,7 @@ impl Monitor {
         let allowance = if author == IsrAuthor::UNCLEAN_ELECTION {
             Some(Allowance::RequestedUncleanElection)
         } else {
-            config
-                .settings
+            config.partitions[partition]
                 .unclean_leader_election
                 .then_some(Allowance::UncleanElection)
         };

@@ -30,6 +30,8 @@ pub enum CutShort {
     SilentBroker(i32),
     /// The broker with this `broker.id` was still shutting down.
     Shutdown(i32),
+    /// The voters of the controller quorum had no majority.
+    NoMajority,
 }
 
 impl CutShort {
@@ -42,6 +44,7 @@ impl CutShort {
             | CutShort::Outage(partition)
             | CutShort::NoLeader(partition) => Some(partition),
             CutShort::Records
+            | CutShort::NoMajority
             | CutShort::Operation(_)
             | CutShort::Backlog(_)
             | CutShort::GrowingBacklog(_)

@@ -364,7 +364,6 @@ impl Cluster {
                 observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
             }
         }
-        self.check_quorum(observer);
         // A broker with scripted fetches stops fetching permanently, which counts as a fault
         // without an end.
         if self

@@ -15,8 +15,8 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Host, NodeEvent};
 use crate::spec::{
-    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, LinkSet, Node,
-    PartitionAction, Stop, Target,
+    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, Impairment,
+    LinkSet, Node, PartitionAction, Stop, Target,
 };
 
 /// A fault and its occurrences.
@@ -289,8 +289,8 @@ impl Cluster {
                     to,
                     both_ways,
                 } => Scope::Links {
-                    from: Some(from),
-                    to: Some(to),
+                    from: Some(self.with_controller(from)),
+                    to: Some(self.with_controller(to)),
                     both_ways,
                     client: None,
                 },
@@ -347,6 +347,8 @@ impl Cluster {
         );
         let mut stopped = Vec::new();
         let has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
+        self.apply_to_voters(&spec);
+        self.check_quorum(observer);
         let has_end = !spec.effect.is_operation() || self.operate(index, observer);
         self.propagate(observer);
         if has_effect {
@@ -399,7 +401,7 @@ impl Cluster {
             Effect::Links(ref links, how, length) => {
                 self.environment.monitor.on_network_fault(how);
                 let network = &mut self.environment.network;
-                network.start_fault(&spec.name, links, how, now + length)
+                network.start_fault(&spec.name, links, how, now, now + length)
             }
             // The network has already taken the message.
             Effect::Hold(..) => true,
@@ -574,21 +576,19 @@ impl Cluster {
                     self.revert_on_broker(index, &fault, id, observer);
                 }
             }
-            Effect::Links(_, how, _) => {
+            Effect::Links(links, how, _) => {
                 self.environment.monitor.on_network_fault(how);
                 self.environment.network.end_fault(&spec.name);
+                if let (LinkSet::Between { .. }, Impairment::Stall) = (links, how) {
+                    self.retry_controller();
+                }
             }
             Effect::Hold(..) => {
                 for message in self.environment.network.release(index) {
                     self.arrive(&Scheduled::Deliver(message), observer);
                 }
             }
-            Effect::Controller(..) => {
-                let mut active = self.faults.iter().filter(|other| !other.active.is_empty());
-                if !active.any(|other| matches!(other.spec.effect, Effect::Controller(..))) {
-                    self.controller(observer, |node, cx| node.start(cx));
-                }
-            }
+            Effect::Controller(..) => self.start_controller(observer),
             Effect::Mirror(mirror, ..) => {
                 for task in self.spec.lag.tasks_of(mirror) {
                     self.mirror(task, observer, MirrorTask::end_fault);
@@ -599,6 +599,7 @@ impl Cluster {
             }
             Effect::Restarts(..) | Effect::Admin(_) | Effect::Partition(..) => {}
         }
+        self.check_quorum(observer);
     }
 
     fn revert_on_broker(
@@ -714,6 +715,16 @@ impl Cluster {
             let delay: SimDuration = (0..steps).map(|_| stream.duration_up_to(time)).sum();
             machine.asleep.entry(connection).or_default();
             scheduler.schedule(now + delay, Scheduled::Wake(id, connection));
+        }
+    }
+
+    /// Starts the controller, unless a fault or the quorum still keeps it down.
+    pub(super) fn start_controller(&mut self, observer: &mut dyn Observer) {
+        let mut active = self.faults.iter().filter(|it| !it.active.is_empty());
+        if self.quorum.has_active()
+            && !active.any(|it| matches!(it.spec.effect, Effect::Controller(..)))
+        {
+            self.controller(observer, |node, cx| node.start(cx));
         }
     }
 

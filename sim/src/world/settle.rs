@@ -112,7 +112,10 @@ impl Cluster {
 
     /// Returns the partitions, readers and brokers that the run still waits for.
     fn unsettled(&self) -> impl Iterator<Item = CutShort> {
-        self.unsettled_partitions()
+        let quorum = self.quorum.lacks_majority().then_some(CutShort::NoMajority);
+        quorum
+            .into_iter()
+            .chain(self.unsettled_partitions())
             .chain(self.reader_behind().map(CutShort::Backlog))
             .chain(
                 self.silent_broker(self.spec.end_of_load())

@@ -487,10 +487,9 @@ impl<'a> PartitionHistory<'a> {
             let allowance = if self.is_unclean_election_requested() {
                 Some(Allowance::RequestedUncleanElection)
             } else {
-                self.plan
-                    .spec
-                    .replication
-                    .unclean_leader_election
+                let (topic, number) = self.plan.partitions[self.partition.index()];
+                self.plan.spec.topics[topic].partitions[number]
+                    .allows_unclean_election(&self.plan.spec.replication)
                     .then_some(Allowance::UncleanElection)
             };
             self.emit(Change::Election(LeaderChange {

@@ -46,6 +46,8 @@ pub struct PartitionConfig {
     pub min_insync_replicas: u32,
     /// Partition 0 of its topic under [`Defect::MinIsrOfPartition0`], and `None` otherwise.
     pub min_isr_capped_by: Option<PartitionIndex>,
+    /// `unclean.leader.election.enable` of its topic, or else of the brokers.
+    pub unclean_leader_election: bool,
     /// The fetcher thread that replicates this partition; see [`fetcher_number`].
     pub fetcher: u32,
     /// The bytes at the end of its log that are in the page cache.

@@ -31,7 +31,7 @@ pub fn controller(
         let replicas = Vec::from_iter(partition.hosts[..count].iter().map(|host| host.broker));
         let settings = TopicSettings {
             min_insync_replicas: Some(partition.min_insync_replicas),
-            unclean_leader_election: Some(config.settings.unclean_leader_election),
+            unclean_leader_election: Some(partition.unclean_leader_election),
         };
         controller
             .create_partition(&replicas, settings)

@@ -92,6 +92,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
     let profile: Profile = profile.parse().unwrap();
     let brokers: Vec<i32> = (1..=replicas).collect();
     ClusterSpec {
+        quorum: Default::default(),
         controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
         ends_after_recovery: false,
         checks_properties: false,
@@ -104,6 +105,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
             .iter()
             .map(|&id| BrokerSpec {
                 first_fetch: at_ms(1),
+                startup_time: Distribution::Constant(ms(3_000)),
                 ..BrokerSpec::new(id)
             })
             .collect(),
@@ -114,6 +116,7 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
                 replicas: brokers,
                 start: PartitionStart::Established,
                 min_insync_replicas: None,
+                unclean_leader_election: None,
             }],
             timestamps: None,
             storage: Default::default(),

@@ -41,6 +41,17 @@ pub(super) struct Tasks {
     unclean_ms: Option<TimeMs>,
 }
 
+impl Tasks {
+    /// A new controller starts its tasks just after the sessions (`QuorumController.claim` in Kafka 4.3).
+    /// So the session of a dead broker has expired after eight periods.
+    pub(super) fn after_failover(now_ms: TimeMs) -> Self {
+        Tasks {
+            fence_ms: Some(now_ms + TimeMs(1)),
+            ..Tasks::default()
+        }
+    }
+}
+
 impl KraftController {
     /// Runs the periodic tasks that are due: fencing, leader balancing and unclean elections.
     /// Returns when to call again. Call it after each request, too, because a request can schedule a

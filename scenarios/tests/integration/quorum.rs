@@ -1,0 +1,143 @@
+//! The controller follows its voters.
+
+use std::collections::BTreeSet;
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::QuorumState::{self, Active, Lost, NoMajority};
+use isrlab_sim::event::{BrokerChangeKind, Change, Event, Observer};
+
+use crate::outcome::{simulate, spec};
+
+const CLUSTER: &str = "title = 'T'
+duration = '60s'
+brokers = 3
+racks = ['a', 'b', 'c']
+topic = [{ name = 'a', replicas = [1, 2, 3] }]
+";
+const COMBINED: &str = "controller = { voters = [1, 2, 3], active = 1 }";
+const DEDICATED: &str =
+    "controller = { voters = ['rack a', 'rack b', 'controller'], active = 'rack a' }";
+
+/// Times are in milliseconds.
+#[derive(Debug, Default)]
+struct Seen {
+    states: Vec<QuorumState>,
+    active: Vec<(u64, String)>,
+    fenced: Vec<(u64, i32)>,
+}
+
+impl Observer for Seen {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Controller { state, voter }) => {
+                self.states.push(*state);
+                self.active
+                    .extend((*state == Active).then(|| (at.as_millis(), voter.clone())));
+            }
+            Event::Change(Change::Broker(it)) if it.kind == BrokerChangeKind::Fenced => {
+                self.fenced.push((at.as_millis(), it.broker));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Runs one fault at 10 s. `fault` begins with the value of `kind`.
+fn run(keys: &str, fault: &str, seed: u64) -> Seen {
+    let text = format!("{CLUSTER}{keys}\nfault = [{{ name = 'f', at = '10s', kind = {fault} }}]");
+    let mut seen = Seen::default();
+    let summary = simulate(&spec(&text), seed, &mut seen);
+    assert_eq!(summary.history.forbidden().next(), None);
+    seen
+}
+
+#[test]
+fn the_next_controller_gives_only_the_lost_broker_a_last_session() {
+    let held = format!("{COMBINED}\npartition.packets = 'held'");
+    for keys in [COMBINED, DEDICATED, &held] {
+        for fault in [
+            "'crash', rack = 'a'",
+            "'power-loss', rack = 'a'",
+            "'pause', rack = 'a', for = '30s'",
+            "'partition', from = 'rack a', for = '30s'",
+        ] {
+            let seen = run(keys, fault, 1);
+            assert!(
+                matches!(seen.active[..], [_, (11_500..14_300, _)]),
+                "{fault}: {seen:?}"
+            );
+            let session_end = seen.active[1].0 + 9_000;
+            assert!(
+                matches!(seen.fenced[..], [(at, 1)] if (session_end..session_end + 100).contains(&at)),
+                "{fault}: {seen:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn only_the_active_voter_and_the_majority_matter() {
+    let zookeeper = format!("{COMBINED}\ncompare = 'kafka-2.8'");
+    for (keys, fault, states) in [
+        (COMBINED, "'crash', broker = 2", &[Active][..]),
+        (COMBINED, "'link-stall', for = '20s'", &[Active]),
+        (DEDICATED, "'crash', brokers = [1, 2]", &[Active]),
+        (COMBINED, "'crash', brokers = [2, 3]", &[Active, NoMajority]),
+        (
+            COMBINED,
+            "'crash', brokers = [1, 2], restart.after = '9s'",
+            &[Active, NoMajority, Active],
+        ),
+        (
+            DEDICATED,
+            "'partition', from = ['rack a', 'rack c'], for = '20s'",
+            &[Active, Lost, Active],
+        ),
+        (&zookeeper, "'crash', brokers = [1, 2]", &[]),
+    ] {
+        assert_eq!(run(keys, fault, 1).states, states, "{fault}");
+    }
+}
+
+#[test]
+fn a_cut_fences_the_brokers_that_do_not_reach_the_active_voter() {
+    let seen = run(COMBINED, "'partition', from = [1, 2], for = '20s'", 1);
+    assert!(matches!(seen.fenced[..], [(_, 3)]), "{seen:?}");
+}
+
+#[test]
+fn a_short_pause_keeps_the_controller_and_a_shutdown_hands_it_over() {
+    let seen = run(COMBINED, "'pause', broker = 1, for = '1s'", 1);
+    assert_eq!(seen.active[1], (11_000, "broker 1".to_owned()));
+    let seen = run(COMBINED, "'rolling-restart', restart.after = '1s'", 1);
+    assert!(seen.active[1].0 < seen.fenced[0].0 + 1_000, "{seen:?}");
+    assert!(seen.fenced.len() == 3 && !seen.states.contains(&NoMajority));
+}
+
+#[test]
+fn the_seed_picks_the_first_active_voter() {
+    let first = |seed| {
+        run(
+            "controller.voters = [1, 3]",
+            "'heartbeat', broker = 1",
+            seed,
+        )
+        .active
+    };
+    assert_eq!(BTreeSet::from_iter((1..8).map(first)).len(), 2);
+}
+
+#[test]
+fn wrong_voters_are_refused() {
+    for (keys, message) in [
+        ("voters = [1, 4]", "no broker has the id 4"),
+        ("voters = [1, 1]", "names broker 1 twice"),
+        ("voters = ['rack d']", "there is no rack"),
+        ("voters = ['a']", "is not a place for a voter"),
+        ("active = 1", "is not a voter"),
+    ] {
+        let error = Scenario::parse(&format!("{CLUSTER}controller.{keys}"), "s.toml").unwrap_err();
+        assert!(error.to_string().contains(message), "{error}");
+    }
+}

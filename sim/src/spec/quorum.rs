@@ -1,0 +1,31 @@
+//! Where the voters of a KRaft controller quorum run.
+
+use super::Node;
+
+/// The nodes that can be the active controller. Without voters there is one controller, which no
+/// fault of a broker or rack affects.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct QuorumSpec {
+    /// Empty with ZooKeeper.
+    pub voters: Vec<Voter>,
+    /// The index of the voter that is active at time 0. With `None` the seed decides.
+    pub first_active: Option<usize>,
+}
+
+impl QuorumSpec {
+    /// Whether `is_counted` is true of more than half of the voters. It gets each index and node.
+    pub(crate) fn has_majority(&self, is_counted: impl Fn(usize, &Node) -> bool) -> bool {
+        let voters = self.voters.iter().enumerate();
+        let counted = voters.filter(|(index, voter)| is_counted(*index, &voter.node));
+        counted.count() * 2 > self.voters.len()
+    }
+}
+
+/// One entry of `controller.quorum.voters`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Voter {
+    /// The [`Node::Broker`] whose process it shares, or a [`Node::Voter`].
+    pub node: Node,
+    /// For a [`Node::Voter`]: the names of the faults of its rack.
+    pub faults: Vec<String>,
+}
