@@ -71,6 +71,18 @@ impl IsrChange {
         self.time_ms.filter(|_| !self.is_implied)
     }
 
+    /// Returns the node that removed (`false`) or added (`true`) replicas.
+    ///
+    /// A leader never proposes both. If its expansion completes a reassignment, the controller removes the old replicas
+    /// in the same change (`PartitionChangeBuilder`).
+    pub fn author_of(&self, has_joined: bool) -> Author {
+        let mut directions = self.replicas().map(|(_, has_joined)| has_joined);
+        match self.author {
+            Author::Leader if !has_joined && !directions.all_equal() => Author::Controller,
+            author => author,
+        }
+    }
+
     /// Returns each replica that leaves (`false`) or joins (`true`).
     pub fn replicas(&self) -> impl Iterator<Item = (i32, bool)> {
         let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));

@@ -173,13 +173,15 @@ impl Summary {
         elections.sort_by_key(|group| (!group.is_unclean, group.period));
         Summary {
             isr_changes: counts(&Vec::from_iter(&rows)),
-            by_leader: group_by(&rows, |row| (row.change.leader, row.change.author))
-                .map(|((leader, author), rows)| LeaderCounts {
-                    leader,
-                    author,
-                    counts: counts(&rows),
-                })
-                .collect(),
+            by_leader: group_by(&rows, |row| {
+                (row.change.leader, row.change.author_of(row.is_expansion))
+            })
+            .map(|((leader, author), rows)| LeaderCounts {
+                leader,
+                author,
+                counts: counts(&rows),
+            })
+            .collect(),
             by_follower: group_by(&rows, |row| row.broker)
                 .map(|(broker, rows)| FollowerCounts {
                     broker,

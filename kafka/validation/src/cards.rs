@@ -1,16 +1,18 @@
-//! Gives each broker a network card of its own, and limits it with `tc`. It needs Linux, but no privileges.
+//! Gives each node a network card of its own, and uses `tc` to limit it or to drop packets. It needs Linux, but no privileges.
 //!
-//! Each broker has a network namespace. A virtual cable connects it to a bridge in one more namespace, the switch.
-//! The controller, the clients and Kafka's tools run there, without a limit. All belong to one new user namespace.
+//! Each broker and the controller have a network namespace. The clients and Kafka's tools share another one. Virtual cables
+//! connect them to a bridge in one more namespace, the switch. All belong to one new user namespace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::net::Ipv4Addr;
 use std::process::{Child, Command, Stdio};
 
 use crate::{Error, Result};
 
-const SWITCH: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
+/// Stands for the machine of the clients, where the id of a node is expected.
+pub(crate) const CLIENTS: i32 = -1;
+const NETWORK: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 0);
 /// The rate of a card without a limit, in bytes per second.
 const UNLIMITED: u64 = 5_000_000_000;
 /// A card sends at most 32 kB at full speed, and drops packets that would wait longer than 50 ms.
@@ -62,8 +64,9 @@ impl Drop for Namespace {
 
 fn unavailable(reason: impl ToString) -> Error {
     Error::Invalid(format!(
-        "failed to limit the network cards ({}); this needs Linux with veth, bridge and tbf, the programs \
-         unshare, nsenter, ip and tc, and root or unprivileged user namespaces (try `unshare -rn true`)",
+        "failed to set up network namespaces ({}); limited cards and dropped packets need Linux with veth, bridge, tbf, \
+         u32 and mirred, the programs unshare, nsenter, ip and tc, and root or unprivileged user namespaces \
+         (try `unshare -rn true`); a partition needs none of these with --set partition.packets=held",
         reason.to_string().trim()
     ))
 }
@@ -75,26 +78,27 @@ struct Card {
     limits: [Option<u64>; 2],
 }
 
-/// The network of a cluster with limited cards.
+/// The network of a cluster with limited cards or dropped packets.
 pub(crate) struct Cards {
     switch: Namespace,
-    /// By broker id.
+    /// By node id.
     cards: BTreeMap<i32, Card>,
+    /// The sender and the receiver of the packets that the switch drops now.
+    dropped: BTreeSet<(i32, i32)>,
 }
 
 impl Cards {
-    /// Connects the brokers. Their cards have no limit yet.
-    pub(crate) fn new(brokers: impl Iterator<Item = i32>) -> Result<Cards> {
+    /// Connects the nodes and the clients. Their cards have no limit yet.
+    pub(crate) fn new(nodes: impl Iterator<Item = i32>) -> Result<Cards> {
         let switch = Namespace::new(Command::new("unshare").args(["--map-root-user", "--net"]))?;
-        switch.run(&format!(
+        switch.run(
             "ip link set lo up
-             ip link add name switch up type bridge
-             ip address add {SWITCH}/8 dev switch"
-        ))?;
+             ip link add name switch up type bridge",
+        )?;
         let mut cards = BTreeMap::new();
-        for (number, id) in (1..).zip(brokers) {
+        for (number, id) in (1..).zip(nodes.chain([CLIENTS])) {
             let namespace = Namespace::new(switch.command().args(["unshare", "--net"]))?;
-            let address = Ipv4Addr::from_bits(SWITCH.to_bits() + number);
+            let address = Ipv4Addr::from_bits(NETWORK.to_bits() + number);
             switch.run(&format!(
                 "ip link add name to{id} up master switch type veth peer name card netns {}",
                 namespace.holder.id()
@@ -111,20 +115,53 @@ impl Cards {
             };
             cards.insert(id, card);
         }
-        Ok(Cards { switch, cards })
+        Ok(Cards {
+            switch,
+            cards,
+            dropped: BTreeSet::new(),
+        })
+    }
+
+    /// The worker of a mirror runs beside the clients.
+    fn card(&self, id: i32) -> &Card {
+        self.cards.get(&id).unwrap_or(&self.cards[&CLIENTS])
     }
 
     /// Returns the address of a node.
     pub(crate) fn address(&self, id: i32) -> Ipv4Addr {
-        self.cards.get(&id).map_or(SWITCH, |card| card.address)
+        self.card(id).address
     }
 
     /// Returns a command that runs the program and the arguments of `command` on the machine of a node.
     pub(crate) fn enter(&self, id: i32, command: &Command) -> Command {
-        let card = self.cards.get(&id);
-        let mut nsenter = card.map_or(&self.switch, |card| &card.namespace).command();
+        let mut nsenter = self.card(id).namespace.command();
         nsenter.arg(command.get_program()).args(command.get_args());
         nsenter
+    }
+
+    /// Drops the IP packets of exactly these pairs of a sender and a receiver from now on.
+    ///
+    /// The switch drops them, because an error on the sender's machine would change TCP's timers. ARP still passes,
+    /// so no host becomes "unreachable".
+    pub(crate) fn drop_packets(&mut self, pairs: BTreeSet<(i32, i32)>) -> Result<()> {
+        if pairs == self.dropped {
+            return Ok(());
+        }
+        let commands = pairs.symmetric_difference(&self.dropped).map(|pair| {
+            let (sender, address) = (pair.0, self.address(pair.1));
+            let filter = format!("dev to{sender} ingress pref {}", address.octets()[3]);
+            if !pairs.contains(pair) {
+                return format!("filter delete {filter}\n");
+            }
+            // Not every kernel has the action `drop`. The loopback device discards frames for other hosts.
+            format!(
+                "qdisc replace dev to{sender} ingress
+                 filter add {filter} protocol ip u32 match ip dst {address} action mirred egress redirect dev lo\n"
+            )
+        });
+        let script = format!("echo '{}' | tc -batch -", String::from_iter(commands));
+        self.dropped = pairs;
+        self.switch.run(&script)
     }
 
     /// Sets what a broker's card receives and sends, in bytes per second. Does nothing if it has these limits.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 
+use crate::cards::CLIENTS;
 use crate::cluster::TIMEOUT;
 use crate::process::{Process, redirect};
 use crate::{Cluster, Error, Result, write};
@@ -73,12 +74,15 @@ impl Clients {
             let mut text = format!("bootstrap.servers={servers}\n{settings}");
             if name == "load" {
                 // The operator bypasses the controller's proxy.
-                let (host, port) = (cluster.host(plan.controller), cluster.port(plan.controller));
+                let (host, port) = (
+                    cluster.host(plan.controller),
+                    cluster.controller_port(plan.controller),
+                );
                 text += &format!("controller.host={host}\ncontroller.port={port}\n");
             }
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
-        let mut java = cluster.java(plan.controller, plan.main_class(), "clients");
+        let mut java = cluster.java(CLIENTS, plan.main_class(), "clients");
         redirect(java.arg("."), &cluster.folder.join("clients.out"))?;
         let mut process = Process::spawn(java.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
         let output = BufReader::new(process.child.stdout.take().expect("stdout is piped"));

@@ -6,35 +6,50 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::TopicSpec;
 use itertools::Itertools;
 
 use crate::build::files;
-use crate::cards::Cards;
+use crate::cards::{CLIENTS, Cards};
+use crate::faults::drops_packets;
 use crate::limits::card_limits;
+use crate::metadata::active_controller;
+use crate::network::dropped_pairs;
 use crate::process::{Process, redirect};
 use crate::proxy::{Gate, Proxy};
+use crate::recording::Startup;
 use crate::segments::FinalLog;
 use crate::{Action, Error, Kafka, Plan, Result, read, write};
 
 /// The longest wait for a node or the clients.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+/// An idle controller writes three records in this time (`metadata.max.idle.interval.ms`).
+const HEAD_START: Duration = Duration::from_millis(1_500);
+const SIGNAL_TIME: Duration = Duration::from_millis(100);
+/// The time that a combined node gets after a pause in the setup.
+const REJOIN_TIME: Duration = Duration::from_secs(3);
+/// A node logs this when it serves requests.
+const STARTED: &str = " started (kafka.server.Kafka";
 const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
 /// The ports of nodes. The system takes those of outgoing connections from a higher range, so the port of a
 /// stopped node stays free.
 const PORTS: std::ops::Range<u16> = 21_000..32_000;
 
-/// One controller or ZooKeeper server, and the scenario's brokers. Dropping it kills them and deletes their data.
+/// The scenario's brokers, and their controllers or ZooKeeper server. Dropping it kills them and deletes their data.
 pub struct Cluster<'a> {
     pub(crate) kafka: &'a Kafka<'a>,
     pub(crate) plan: &'a Plan,
     /// Holds the settings, data and logs of all nodes, and is their working directory.
     pub folder: PathBuf,
+    /// [`start`](Self::start) measures it.
+    pub(crate) startup: Startup,
     ports: BTreeMap<i32, u16>,
-    /// One socket for each node, on the port after the node's. It keeps other clusters from choosing that pair.
+    /// The second port of each combined node, on which its controller listens.
+    voter_ports: BTreeMap<i32, u16>,
+    /// One socket on the port after each of these. It keeps other clusters from choosing that pair.
     port_locks: Vec<TcpListener>,
     proxies: BTreeMap<i32, Proxy>,
     processes: BTreeMap<i32, Process>,
@@ -58,19 +73,18 @@ impl<'a> Cluster<'a> {
         }
         write(&folder.join("log4j2.xml"), kafka.log_config)?;
 
+        let has_cards = plan.spec.has_shared_limits() || plan.spec.faults.iter().any(drops_packets);
         let mut cluster = Cluster {
             kafka,
             plan,
             folder: folder.to_owned(),
+            startup: Startup::default(),
             ports: BTreeMap::new(),
+            voter_ports: BTreeMap::new(),
             port_locks: Vec::new(),
             proxies: BTreeMap::new(),
             processes: BTreeMap::new(),
-            cards: plan
-                .spec
-                .has_shared_limits()
-                .then(|| Cards::new(plan.brokers()))
-                .transpose()?,
+            cards: has_cards.then(|| Cards::new(plan.nodes())).transpose()?,
         };
         cluster.choose_ports(gate).map_err(Error::Port)?;
         Ok(cluster)
@@ -86,6 +100,11 @@ impl<'a> Cluster<'a> {
             let (port, lock) = free.next().ok_or(std::io::ErrorKind::AddrInUse)?;
             self.ports.insert(id, port);
             self.port_locks.push(lock);
+            if self.plan.combined.contains(&id) {
+                let (port, lock) = free.next().ok_or(std::io::ErrorKind::AddrInUse)?;
+                self.voter_ports.insert(id, port);
+                self.port_locks.push(lock);
+            }
             if let Some(gate) = gate.clone().filter(|_| !self.is_zookeeper(id)) {
                 self.proxies
                     .insert(id, Proxy::start(id, self.ports[&id], gate)?);
@@ -103,20 +122,69 @@ impl<'a> Cluster<'a> {
             write(&self.properties(id), &(self.settings(id) + &overrides(id)))?;
             self.format(id)?;
         }
-        self.plan.nodes().try_for_each(|id| self.launch(id))?;
-        for id in self.plan.brokers() {
-            self.wait_for(id, " started (kafka.server.Kafka")?;
+        match self.plan.dedicated_controller() {
+            Some(id) if self.is_zookeeper(id) => self.launch(id)?,
+            Some(id) => self.startup.controller_ms = self.start_nodes(&[id])?,
+            None => {}
         }
+        // One broker starts alone, as it does after a fault.
+        let mut brokers = Vec::from_iter(self.plan.brokers());
+        brokers.sort_by_key(|id| *id != self.plan.controller);
+        let (others, last) = brokers.split_at(brokers.len() - 1);
+        self.start_nodes(others)?;
+        self.startup.broker_ms = self.start_nodes(last)?;
+        self.elect_controller()?;
         let mut topics = std::iter::zip(&self.plan.spec.topics, &self.plan.topic_properties);
         topics.try_for_each(|(topic, settings)| self.create_topic(topic, settings))
     }
 
-    /// Prepares the empty log directory of a KRaft node. Only the controller needs Kafka's tool.
+    /// Starts nodes for the first time, and returns the milliseconds until all serve requests.
+    fn start_nodes(&mut self, ids: &[i32]) -> Result<u64> {
+        let start = Instant::now();
+        ids.iter().try_for_each(|&id| self.launch(id))?;
+        ids.iter().try_for_each(|&id| self.wait_for(id, STARTED))?;
+        Ok(start.elapsed().as_millis() as u64)
+    }
+
+    /// Pauses each other active controller until the voters elect the planned one. Kafka has no command for that.
+    fn elect_controller(&mut self) -> Result<()> {
+        let (start, planned) = (Instant::now(), self.plan.controller);
+        let active = |cluster: &Self| cluster.read_logs().map(|logs| active_controller(&logs));
+        while let Some(other) = active(self)?.filter(|id| *id != planned) {
+            // The remaining voters first miss some records, so that the planned one has the longest log.
+            let mut rivals = self.plan.combined.clone();
+            rivals.retain(|id| ![planned, other].contains(id));
+            rivals
+                .iter()
+                .try_for_each(|&id| self.act(Action::Pause, id))?;
+            self.wait(HEAD_START, || false)?;
+            self.act(Action::Pause, other)?;
+            // Signals are sent in the background, and no rival may fetch before this one has arrived.
+            self.wait(SIGNAL_TIME, || false)?;
+            rivals
+                .iter()
+                .try_for_each(|&id| self.act(Action::Resume, id))?;
+            let rest = TIMEOUT.saturating_sub(start.elapsed());
+            if !self
+                .kafka
+                .monitor
+                .wait(rest, || Ok(active(self)? != Some(other)))?
+            {
+                return Err(self.failure(planned, "did not become the active controller"));
+            }
+            self.act(Action::Resume, other)?;
+            // It must catch up before the next election, and renew its session before the topics are created.
+            self.wait(REJOIN_TIME, || false)?;
+        }
+        Ok(())
+    }
+
+    /// Prepares the empty log directory of a KRaft node. Only the controllers of a new cluster need Kafka's tool.
     fn format(&mut self, id: i32) -> Result<()> {
         if self.plan.has_zookeeper() {
             return Ok(());
         }
-        if id != self.plan.controller {
+        if !self.plan.is_controller(id) || !self.processes.is_empty() {
             return format_log_dir(&self.data(id), id);
         }
         let mut format = self.tool("kafka.tools.StorageTool");
@@ -165,14 +233,14 @@ impl<'a> Cluster<'a> {
 
     /// Returns a command that runs one of Kafka's tools.
     pub fn tool(&self, class: &str) -> Command {
-        self.java(self.plan.controller, class, "tools")
+        self.java(CLIENTS, class, "tools")
     }
 
     fn run(&mut self, name: &str, tool: &mut Command) -> Result<()> {
         self.kafka.monitor.run(name, tool, || self.check_nodes())
     }
 
-    /// Like [`Kafka::java`], on the machine of a node. Clients and tools use that of the controller.
+    /// Like [`Kafka::java`], on the machine of a node or of the [`CLIENTS`].
     pub(crate) fn java(&self, id: i32, class: &str, name: &str) -> Command {
         let mut java = self.kafka.java(class, name);
         if let Some(cards) = &self.cards {
@@ -182,11 +250,12 @@ impl<'a> Cluster<'a> {
         java
     }
 
-    /// Gives the brokers' cards the limits that they have at this time of the scenario.
-    pub(crate) fn limit_cards(&mut self, now: SimTime) -> Result<()> {
+    /// Applies the limits of the cards and the dropped packets of this time of the scenario.
+    pub(crate) fn update_network(&mut self, now: SimTime) -> Result<()> {
         let (Some(cards), spec) = (&mut self.cards, &self.plan.spec) else {
             return Ok(());
         };
+        cards.drop_packets(dropped_pairs(spec, self.plan.dedicated_controller(), now))?;
         let mut brokers = spec.brokers.iter();
         brokers.try_for_each(|broker| cards.limit(broker.id, card_limits(spec, broker, now)))
     }
@@ -230,9 +299,20 @@ impl<'a> Cluster<'a> {
         Error::process(problem, &[log.with_extension("out"), log])
     }
 
-    /// Returns the port on which a node listens, behind its proxy.
-    pub(crate) fn port(&self, id: i32) -> u16 {
-        self.ports[&id]
+    /// Returns the port on which a controller listens, behind its proxy.
+    pub(crate) fn controller_port(&self, id: i32) -> u16 {
+        *self.voter_ports.get(&id).unwrap_or(&self.ports[&id])
+    }
+
+    /// Returns the value for `controller.quorum.voters`.
+    fn voters(&self) -> String {
+        if let Some(id) = self.plan.dedicated_controller() {
+            return format!("{id}@{}", self.address(id));
+        }
+        let voters = self.voter_ports.iter();
+        voters
+            .map(|(&id, port)| format!("{id}@{}:{port}", self.host(id)))
+            .join(",")
     }
 
     /// Returns a node's advertised address: that of its proxy, if it has one.
@@ -305,14 +385,19 @@ impl<'a> Cluster<'a> {
                 "dataDir={id}.data\nclientPort={port}\nclientPortAddress={host}\nadmin.enableServer=false\n"
             );
         }
-        let (role, name) = if id == controller {
+        let is_dedicated = Some(id) == self.plan.dedicated_controller();
+        let (mut role, name) = if is_dedicated {
             ("controller", "CONTROLLER")
         } else {
             ("broker", "PLAINTEXT")
         };
         let mut listeners = format!("{name}://{host}:{port}\n");
+        if let Some(port) = self.voter_ports.get(&id) {
+            role = "broker,controller";
+            listeners = format!("CONTROLLER://{host}:{port},{listeners}");
+        }
         // From 3.9 on, brokers fetch metadata from the address that the controller advertises.
-        if id != controller || self.kafka.version.is_at_least(3, 9) {
+        if !is_dedicated || self.kafka.version.is_at_least(3, 9) {
             listeners += &format!("advertised.listeners={name}://{}\n", self.address(id));
         }
         let address = self.address(controller);
@@ -321,7 +406,8 @@ impl<'a> Cluster<'a> {
         } else {
             format!(
                 "process.roles={role}\nnode.id={id}\ncontroller.listener.names=CONTROLLER\n\
-                 controller.quorum.voters={controller}@{address}\n"
+                 controller.quorum.voters={}\n",
+                self.voters()
             )
         };
         let broker = self.plan.spec.brokers.iter().find(|broker| broker.id == id);

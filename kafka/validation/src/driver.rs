@@ -15,16 +15,16 @@ use isrlab_sim::spec::{
 
 use crate::clients::Clients;
 use crate::metadata::PartitionMetadata;
-use crate::recording::RecordedAction;
+use crate::recording::{RecordedAction, Startup};
 use crate::{Action, Cluster, Phase, Result};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// The process of a killed controller starts this long before its outage should end.
-const CONTROLLER_STARTUP_MS: u64 = 3_000;
 
 /// The record of what the driver did.
 #[derive(Default)]
 pub(crate) struct Applied {
+    /// The times with which it planned.
+    pub startup: Startup,
     pub actions: Vec<RecordedAction>,
     /// The broker that each fault affected, by the index of the fault.
     pub brokers: BTreeMap<usize, i32>,
@@ -73,17 +73,20 @@ pub(crate) fn apply_faults(
     let (plan, monitor) = (cluster.plan, cluster.kafka.monitor);
     let ids = Vec::from_iter(plan.nodes().chain(plan.mirror));
     let mut driver = Driver {
+        applied: Applied {
+            startup: cluster.startup,
+            ..Applied::default()
+        },
         cluster,
         clients,
         started,
         nodes: ids.iter().map(|&id| (id, Node::default())).collect(),
-        applied: Applied::default(),
     };
     let mut faults = plan.spec.faults.iter().enumerate().peekable();
     let mut now = 0;
     while now < plan.spec.duration.as_millis() {
         monitor.check()?;
-        driver.cluster.limit_cards(SimTime::from_millis(now))?;
+        driver.cluster.update_network(SimTime::from_millis(now))?;
         ids.iter().try_for_each(|&id| driver.poll(id, now))?;
         while let Some((index, fault)) =
             faults.next_if(|(_, fault)| fault.schedule.at.as_millis() <= now)
@@ -164,7 +167,9 @@ impl Driver<'_, '_> {
         match fault.effect {
             Effect::Admin(ref command) => self.administer(index, command),
             Effect::Controller(how, _) => {
-                let (id, starts_at) = (plan.controller, end.saturating_sub(CONTROLLER_STARTUP_MS));
+                // A new process should be ready when the outage ends.
+                let starts_at = end.saturating_sub(self.cluster.startup.controller_ms);
+                let id = plan.controller;
                 if self.node(id).state == State::Stopped {
                     self.node(id).starts_at = self.node(id).starts_at.max(Some(starts_at));
                     Ok(())

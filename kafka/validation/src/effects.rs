@@ -6,7 +6,6 @@ use isrlab_sim::spec::FaultTrigger;
 use crate::Plan;
 use crate::driver::Applied;
 use crate::history::Observations;
-use crate::metadata::active_periods;
 
 /// One occurrence of a fault, or a fault that never started.
 #[derive(Clone, Debug)]
@@ -89,7 +88,7 @@ fn events(
 ) -> Vec<(i64, i32)> {
     use FaultTrigger::*;
     let logged = |pattern: &str| {
-        let lines = active_periods(controller_log).flat_map(str::lines);
+        let lines = controller_log.lines();
         let event = |line| Some((parse_time(line, 0)?, number_after(line, "broker ")? as i32));
         Vec::from_iter(lines.filter(|it| it.contains(pattern)).filter_map(event))
     };
@@ -152,9 +151,7 @@ mod tests {
         let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
         let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
         let is_applied = |(second, broker): (u8, u8)| {
-            let log = format!(
-                "Becoming the active controller\n[2000-01-01 00:00:{second:02},000] broker {broker}, fenced=1,"
-            );
+            let log = format!("[2000-01-01 00:00:{second:02},000] broker {broker}, fenced=1,");
             let seen = Observations {
                 window: 946_684_800_000..i64::MAX,
                 clients: &crate::clients::ClientOutput(Vec::new()),

@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, FaultSpec, Schedule};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, FaultSpec, Impairment, Schedule};
 
 use crate::recording::FaultStart;
 use crate::{Error, Result};
@@ -45,7 +45,12 @@ pub(crate) fn advice(kind: FaultKind) -> &'static str {
     }
 }
 
-/// Returns whether the proxies apply this fault.
+/// Returns whether the switch between the network namespaces applies this fault.
+pub(crate) fn drops_packets(fault: &FaultSpec) -> bool {
+    matches!(fault.effect, Effect::Links(_, Impairment::Drop, _))
+}
+
+/// Returns whether the proxies or the switch apply this fault.
 pub(crate) fn is_network_fault(fault: &FaultSpec) -> bool {
     matches!(
         fault.effect,

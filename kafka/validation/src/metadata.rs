@@ -8,8 +8,11 @@ use itertools::Itertools;
 
 use crate::Plan;
 
+const CONTROLLER_LOGGERS: &str = "(org.apache.kafka.controller.";
 /// `QuorumController` logs this when it becomes the leader of the metadata log.
-pub(crate) const BECOMES_ACTIVE: &str = "Becoming the active controller";
+const BECOMES_ACTIVE: &str = "Becoming the active controller";
+/// After these lines it only replays records: those of other voters, or all earlier ones.
+const BECOMES_STANDBY: [&str; 2] = ["Renouncing the leadership", "Creating new QuorumController"];
 
 /// The controller's state of one partition, from `time_ms` on.
 #[derive(Clone, Debug, Default)]
@@ -70,12 +73,9 @@ impl PartitionMetadata {
     ) -> Self {
         let (name, replicas) = (plan.partition_name(partition), plan.replicas(partition));
         let mut metadata = PartitionMetadata::new(replicas);
+        metadata.add_controller_log(&name, &controller_log(logs));
         for (node, log) in logs {
-            if *node == plan.controller {
-                metadata.add_controller_log(&name, log);
-            } else {
-                metadata.add_broker_log(&name, *node, log);
-            }
+            metadata.add_broker_log(&name, *node, log);
         }
         metadata.leader_starts.sort_by_key(|start| start.time_ms);
         metadata.cut(until)
@@ -143,7 +143,7 @@ impl PartitionMetadata {
         let mut partition_epoch = 0;
         for line in log.lines().filter(|line| line.contains(&pattern)) {
             let number = |field| new_value(line, field).and_then(|text| number_after(text, " "));
-            // A restarted controller logs all earlier changes again.
+            // A new controller can repeat a change.
             let epoch = number("partitionEpoch").filter(|epoch| *epoch > partition_epoch);
             let (Some(epoch), Some(time_ms)) = (epoch, parse_time(line, 0)) else {
                 continue;
@@ -192,8 +192,69 @@ fn parse_ids(text: &str) -> Vec<i32> {
         .collect()
 }
 
-/// Returns the parts of a KRaft controller's log in which it was active. Before each, it logs all earlier records again.
-pub(crate) fn active_periods(log: &str) -> impl Iterator<Item = &str> {
-    let processes = log.split("Creating new QuorumController");
-    processes.filter_map(|it| Some(it.split_once(BECOMES_ACTIVE)?.1))
+/// Returns the node that became the active KRaft controller last.
+pub(crate) fn active_controller(logs: &[(i32, String)]) -> Option<i32> {
+    let epochs = logs.iter().filter_map(|(node, log)| {
+        let (_, rest) = log.rsplit_once(BECOMES_ACTIVE)?;
+        Some((number_after(rest, " at epoch ")?, *node))
+    });
+    epochs.max().map(|(_, node)| node)
+}
+
+/// Returns the lines that KRaft controllers logged while they were active, in order of time.
+///
+/// An active controller logs a record before it is committed, and may have lost its quorum. So among several voters,
+/// a line counts only if another one repeats it.
+pub(crate) fn controller_log(logs: &[(i32, String)]) -> String {
+    let mut active_lines = Vec::new();
+    // For each voter, the last time of each message.
+    let mut voters = BTreeMap::<i32, BTreeMap<&str, Option<i64>>>::new();
+    for (node, log) in logs {
+        let mut is_active = false;
+        for line in log.lines().filter(|it| it.contains(CONTROLLER_LOGGERS)) {
+            // The time and the id of the node come first.
+            let message = line.splitn(3, "] ").last().unwrap_or(line);
+            is_active |= message.starts_with(BECOMES_ACTIVE);
+            is_active &= !BECOMES_STANDBY.iter().any(|it| message.starts_with(it));
+            let time_ms = parse_time(line, 0);
+            voters.entry(*node).or_default().insert(message, time_ms);
+            active_lines.extend(is_active.then_some((time_ms, node, message, line)));
+        }
+    }
+    active_lines.retain(|(time_ms, node, message, _)| {
+        let mut others = voters.iter().filter(|(other, _)| other != node);
+        voters.len() == 1 || others.any(|(_, times)| times.get(message) >= Some(time_ms))
+    });
+    active_lines.sort_by_key(|(time_ms, ..)| *time_ms);
+    active_lines.iter().map(|(.., line)| line).join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_committed_records_of_a_quorum_count() {
+        let line = |node, second, message| {
+            format!(
+                "[2000-01-01 00:00:0{second},000] INFO [QuorumController id={node}] {message} {CONTROLLER_LOGGERS}\n"
+            )
+        };
+        let first = [
+            line(1, 0, "Becoming the active controller at epoch 1"),
+            line(1, 1, "a"),
+            line(1, 5, "without a quorum"),
+            line(1, 6, "Renouncing the leadership"),
+            line(1, 7, "b"),
+        ];
+        let second = [
+            line(2, 2, "a"),
+            line(2, 3, "Becoming the active controller at epoch 2"),
+            line(2, 4, "b"),
+        ];
+        let logs = [(1, first.concat()), (2, second.concat())];
+        assert_eq!(controller_log(&logs) + "\n", first[1].clone() + &second[2]);
+        assert_eq!(controller_log(&logs[..1]) + "\n", first[..3].concat());
+        assert_eq!(active_controller(&logs), Some(2));
+    }
 }

@@ -1,12 +1,16 @@
-//! Applies a scenario's link latencies and network faults as delays in the proxies.
+//! Applies a scenario's link latencies and network faults as delays in the proxies, or as dropped packets.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Impairment, LinkSpec, Node};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node};
+use itertools::{Itertools, iproduct};
 
-use crate::faults::{is_network_fault, period};
+use crate::cards::CLIENTS;
+use crate::faults::{drops_packets, is_network_fault, period};
+use crate::limits::has_share_group_or_mirror;
 use crate::proxy::{Gate, Message};
 
 /// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
@@ -30,16 +34,102 @@ pub(crate) fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
         .collect()
 }
 
-/// Whether the scenario has latencies or network faults, which only proxies can apply.
+/// Whether the scenario has latencies or network faults that only proxies can apply.
 pub(crate) fn needs_proxies(spec: &ClusterSpec) -> bool {
     let mut faults = spec.faults.iter();
-    !custom_links(spec).is_empty() || faults.any(is_network_fault)
+    !custom_links(spec).is_empty() || faults.any(|it| is_network_fault(it) && !drops_packets(it))
+}
+
+/// Changes a cluster to the one that the harness sets up. Every simulation of a real run needs this.
+pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
+    if !spec.quorum.voters.is_empty() {
+        spec.quorum.first_active.get_or_insert(0);
+    }
+    if obstacle_to_dropping(spec).is_some() {
+        for fault in &mut spec.faults {
+            if let Effect::Links(_, how @ Impairment::Drop, _) = &mut fault.effect {
+                *how = Impairment::Stall;
+            }
+        }
+    }
+    hide_socket_buffers(spec);
+}
+
+/// Returns the feature because of which proxies must hold the packets that the scenario wants to drop.
+pub(crate) fn obstacle_to_dropping(spec: &ClusterSpec) -> Option<&'static str> {
+    // All clients run in one process, so they have one address.
+    let separates_clients = spec.faults.iter().any(|fault| {
+        let Effect::Links(LinkSet::Between { from, to, .. }, ..) = &fault.effect else {
+            return false;
+        };
+        let mut sides = clients(spec).map(|it| (from.contains(&it), to.contains(&it)));
+        !sides.all_equal()
+    });
+    if !spec.faults.iter().any(drops_packets) {
+        None
+    } else if needs_proxies(spec) {
+        Some("a latency or another fault of a link")
+    } else if spec.profile.controller.has_zookeeper() {
+        // The switch would also cut off the controller, which runs in some broker.
+        Some("ZooKeeper")
+    } else if has_share_group_or_mirror(spec) {
+        Some("a [[share-group]] or a [[mirror]]")
+    } else {
+        separates_clients.then_some("clients on different sides")
+    }
+}
+
+fn clients(spec: &ClusterSpec) -> impl Iterator<Item = Node> {
+    let producers = spec.producers.iter().map(|it| &it.name);
+    producers
+        .chain(spec.reader_names())
+        .cloned()
+        .map(Node::Client)
+}
+
+/// Returns each sender and receiver whose packets are dropped at a time. The faults must happen once each.
+pub(crate) fn dropped_pairs(
+    spec: &ClusterSpec,
+    controller: Option<i32>,
+    now: SimTime,
+) -> BTreeSet<(i32, i32)> {
+    let id = |node: &Node| match node {
+        Node::Broker(id) => Some(*id),
+        Node::Client(_) => Some(CLIENTS),
+        _ => controller,
+    };
+    let mut pairs = BTreeSet::new();
+    for fault in &spec.faults {
+        if let Effect::Links(
+            LinkSet::Between {
+                from,
+                to,
+                both_ways,
+            },
+            ..,
+        ) = &fault.effect
+            && drops_packets(fault)
+            && period(fault).contains(&now)
+        {
+            for (sender, receiver) in
+                iproduct!(from.iter().filter_map(id), to.iter().filter_map(id))
+            {
+                pairs.insert((sender, receiver));
+                pairs.extend(both_ways.then_some((receiver, sender)));
+            }
+        }
+    }
+    // The operator runs beside the clients, and always reaches the controller.
+    if let Some(id) = controller {
+        pairs.retain(|pair| ![(CLIENTS, id), (id, CLIENTS)].contains(pair));
+    }
+    pairs
 }
 
 /// Removes the limit of socket buffers from a simulation whose real run has proxies.
 ///
 /// A proxy acknowledges data before it delays it. So a real connection carries any amount in one round trip.
-pub(crate) fn hide_socket_buffers(spec: &mut ClusterSpec) {
+fn hide_socket_buffers(spec: &mut ClusterSpec) {
     if !needs_proxies(spec) {
         return;
     }
@@ -72,7 +162,7 @@ fn mirror_client(spec: &ClusterSpec, id: &str) -> Option<String> {
 /// Returns a gate that delays messages from `start` until the scenario ends, or `None` if no proxy is needed.
 pub(crate) fn gate(
     spec: ClusterSpec,
-    controller: i32,
+    controller: Option<i32>,
     start: Arc<OnceLock<Instant>>,
 ) -> Option<Gate> {
     if !needs_proxies(&spec) {
@@ -83,7 +173,7 @@ pub(crate) fn gate(
     let random = Mutex::new(Streams::new(0).stream("proxies", "latency"));
     Some(Arc::new(move |message: &Message| {
         let Some(&start) = start.get() else { return };
-        let (broker, server) = if message.server == controller {
+        let (broker, server) = if Some(message.server) == controller {
             (message.controller_client(), Node::Controller)
         } else {
             (message.follower(), Node::Broker(message.server))
@@ -141,7 +231,9 @@ fn arrival(
             match *how {
                 Impairment::Stall => held_until = held_until.max(period(fault).end),
                 Impairment::Delay(extra) => latency += extra,
-                Impairment::Loss(_) => unreachable!("the plan refuses it"),
+                Impairment::Loss(_) | Impairment::Drop => {
+                    unreachable!("no plan with proxies has it")
+                }
             }
         }
     }
@@ -164,6 +256,32 @@ fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn packets_are_dropped_unless_the_clients_are_separated() {
+        let dropped = |sides: &str, second| {
+            let text = format!(
+                "title = 't'\nduration = '9s'\nbrokers = 2\ntopic = [{{ name = 't', replicas = [1, 2] }}]\n\
+                 producer = [{{ name = 'p', rate = '1/s' }}]\nconsumer = [{{ name = 'c' }}]\n\
+                 fault = [{{ name = 'f', kind = 'partition', {sides}, at = '1s', for = '1s' }}]"
+            );
+            let scenario = isrlab_scenarios::Scenario::parse(&text, "cut").unwrap();
+            let plan = crate::Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+            assert_eq!(plan.notes.len(), usize::from(needs_proxies(&plan.spec)));
+            Vec::from_iter(dropped_pairs(
+                &plan.spec,
+                Some(3),
+                SimTime::from_secs(second),
+            ))
+        };
+        assert_eq!(dropped("from = 1, to = 2", 1), [(1, 2), (2, 1)]);
+        assert_eq!(dropped("from = 1, to = 2", 2), []);
+        assert_eq!(
+            dropped("from = [1, 2, 'p', 'c']", 1),
+            [(1, 3), (2, 3), (3, 1), (3, 2)]
+        );
+        assert_eq!(dropped("from = [1, 'p']", 1), []);
+    }
 
     #[test]
     fn a_stall_holds_only_its_link() {

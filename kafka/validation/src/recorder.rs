@@ -9,9 +9,9 @@ use itertools::Itertools;
 use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
-use crate::metadata::{BECOMES_ACTIVE, active_periods};
+use crate::metadata::controller_log;
 use crate::recording::{Observed, RecordedEvent, Recording, Setup};
-use crate::{Action, Plan, disturbance};
+use crate::{Plan, disturbance};
 
 /// `texts` has each node and its log, in the order of the files of `logs`.
 pub(crate) fn recording(
@@ -23,27 +23,8 @@ pub(crate) fn recording(
     (logs, texts): (&Logs, &[(i32, String)]),
     client_log: &str,
 ) -> Recording {
-    let (mut events, mut startups) = (partition_events(plan, run, logs), Vec::new());
-    for (node, text) in texts {
-        events.extend(broker_events(run, text));
-        if *node == plan.controller {
-            let active = lines(run, text).filter(|(_, line)| line.contains(BECOMES_ACTIVE));
-            let active_ms = Vec::from_iter(active.map(|(at_ms, _)| at_ms));
-            let end_ms = run.window.end - run.window.start;
-            for ms in disturbance::controller_startups_ms(run.actions, &active_ms, end_ms) {
-                startups.push((*node, ms));
-            }
-        }
-        // A broker logs this before it first tries to register. A start that was paused does not count.
-        for (at_ms, _) in lines(run, text).filter(|(_, line)| line.contains(" is now STARTING.")) {
-            let last = run
-                .actions
-                .iter()
-                .rfind(|it| it.broker() == Some(*node) && it.at_ms <= at_ms);
-            let start = last.filter(|it| it.action == Action::Start);
-            startups.extend(start.map(|start| (*node, at_ms - start.at_ms)));
-        }
-    }
+    let mut events = partition_events(plan, run, logs);
+    events.extend(broker_events(run, &controller_log(texts)));
     events.sort_by_key(|(at_ms, _)| *at_ms);
     let responses = run.clients.events("admin");
     let responses =
@@ -62,9 +43,10 @@ pub(crate) fn recording(
         setup: Setup {
             faults: Some(plan.fault_starts.clone()),
             warm_up_ms: 0,
+            startup: Some(applied.startup),
         },
         actions: applied.actions.clone(),
-        disturbances: disturbance::find(plan, findings, applied, &responses, &startups, &events),
+        disturbances: disturbance::find(plan, findings, applied, &responses, &events),
         observed: Observed {
             events: Some(events),
             values: measure(run, applied, client_log).values(&plan.spec, findings),
@@ -103,7 +85,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
                     Some(it.partition) == index && it.status.is_applied() && set(&it.new_isr) == to
                 });
                 let nearest = logged.min_by_key(|it| it.time_ms.unwrap_or(0).abs_diff(new.time_ms));
-                let by_leader = nearest.is_some_and(|it| it.author == Author::Leader);
+                let by_leader = nearest.is_some_and(|it| it.author_of(false) == Author::Leader);
                 add(RecordedEvent::Isr {
                     partition,
                     to,
@@ -123,8 +105,7 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
 }
 
 fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64, RecordedEvent)> {
-    let lines = active_periods(log).flat_map(|period| lines(run, period));
-    lines.filter_map(|(at_ms, line)| {
+    lines(run, log).filter_map(|(at_ms, line)| {
         let broker = number_after(line, "broker ")? as i32;
         match number_after(line, ", fenced=")? {
             1 => Some((at_ms, RecordedEvent::Fenced(broker))),

@@ -31,7 +31,7 @@ impl Recording {
     }
 }
 
-/// The choices that were made before a run, in addition to its scenario.
+/// The choices and measurements that were made before a run, in addition to its scenario.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 pub struct Setup {
@@ -39,6 +39,19 @@ pub struct Setup {
     pub faults: Option<Vec<FaultStart>>,
     /// The start of the measurements, if the scenario includes the warm-up.
     pub warm_up_ms: i64,
+    /// `None` if it was not measured. The simulation then has its default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub startup: Option<Startup>,
+}
+
+/// How long this machine needed to start one node, before the topics were created.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Startup {
+    /// From the start of a broker's process until it serves requests.
+    pub broker_ms: u64,
+    /// The same for a dedicated KRaft controller; 0 if there is none.
+    pub controller_ms: u64,
 }
 
 /// The results of a real or a simulated run.
@@ -70,7 +83,7 @@ pub enum RecordedEvent {
         partition: usize,
         /// The new ISR.
         to: BTreeSet<i32>,
-        /// `false` if the controller decided it without a proposal.
+        /// `false` if the controller decided it without a proposal, or removed replicas to complete a reassignment.
         by_leader: bool,
     },
     /// A partition got another leader, or lost its leader.
@@ -123,9 +136,6 @@ pub struct FaultStart {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<i32>,
 }
-
-/// The controller as a [`RecordedAction::target`].
-pub(crate) const CONTROLLER: &str = "controller";
 
 /// An [`Action`] that was applied during a run.
 #[derive(Clone, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use isrlab_sim::history::Findings;
 
 use crate::driver::{Applied, apply_faults};
 use crate::history::{self, Observations};
-use crate::metadata::PartitionMetadata;
+use crate::metadata::{PartitionMetadata, active_controller, controller_log};
 use crate::recording::Recording;
 use crate::{
     Clients, Cluster, FaultResult, Kafka, Phase, Plan, Result, effects, limits, network, read,
@@ -52,7 +52,11 @@ pub fn record(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> 
 
 fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
     let (monitor, started) = (kafka.monitor, Arc::new(OnceLock::new()));
-    let gate = network::gate(plan.spec.clone(), plan.controller, started.clone());
+    let gate = network::gate(
+        plan.spec.clone(),
+        plan.dedicated_controller(),
+        started.clone(),
+    );
     (monitor.progress)(Phase::Starting);
     let mut cluster = Cluster::new(kafka, plan, folder, gate)?;
     cluster.start(|_| String::new())?;
@@ -64,7 +68,11 @@ fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
         cluster.start_mirror(id)?;
         clients.wait_for(&mut cluster, "copying")?;
     }
-    cluster.limit_cards(SimTime::ZERO)?;
+    if active_controller(&cluster.read_logs()?).is_some_and(|id| id != plan.controller) {
+        let problem = "the active controller changed during the warm-up; the machine is too busy";
+        return Err(crate::Error::Process(problem.to_owned()));
+    }
+    cluster.update_network(SimTime::ZERO)?;
     let (started, start_ms) = (*started.get_or_init(Instant::now), unix_ms());
     clients.command("start")?;
     let applied = apply_faults(&mut cluster, &mut clients, started)?;
@@ -118,7 +126,13 @@ fn finish(
             (&logs, &texts),
             &client_log,
         ),
-        faults: effects::results(plan, &applied, &observations, &logs, &texts[0].1),
+        faults: effects::results(
+            plan,
+            &applied,
+            &observations,
+            &logs,
+            &controller_log(&texts),
+        ),
         offsets: history::offsets(plan, &observations),
         findings,
         logs,

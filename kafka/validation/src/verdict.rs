@@ -11,7 +11,7 @@ use isrlab_sim::spec::{ClusterSpec, TimerPhases};
 use isrlab_sim::summary::RunSummary;
 
 use crate::metadata::{PartitionMetadata, PartitionState};
-use crate::network::hide_socket_buffers;
+use crate::network::adapt_to_harness;
 use crate::{FaultStatus, RealRun};
 
 /// A step belongs to the trigger if it precedes the violation with each of this many seeds.
@@ -108,7 +108,7 @@ impl<'a> Trigger<'a> {
             summary.zip(Some(steps)).ok_or(RunError::Interrupted)
         };
         let mut spec = cell.spec.clone();
-        hide_socket_buffers(&mut spec);
+        adapt_to_harness(&mut spec);
         // As in `Plan::new`.
         spec.timer_phases = TimerPhases::Fixed;
         let ((simulated, first), mut steps) = (run(&spec, 0)?, BTreeMap::new());

@@ -42,7 +42,7 @@ pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static 
                 "new_isr": it.new_isr,
                 "leo": it.offsets.leo,
                 "hw": it.offsets.high_watermark,
-                "by": it.author,
+                "by": it.author_of(has_joined),
                 "status": it.status,
             });
             add(it.time_ms, name(it.partition), "isr", fields);

@@ -29,7 +29,7 @@ struct Times {
 }
 
 /// Returns all results of a run. Events of the warm-up change the state, but are not counted.
-pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> Values {
+pub fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> Values {
     let mut values = observed.values.clone();
     let Some(events) = &observed.events else {
         return values;

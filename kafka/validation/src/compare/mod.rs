@@ -9,18 +9,20 @@ mod simulate;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
+pub use events::values;
 pub use isrlab_runner::Row;
 use isrlab_runner::parallel;
 use isrlab_scenarios::Scenario;
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::spec::{BrokerSpec, ClusterSpec, Effect, FailoverCause};
 use itertools::Itertools;
 use serde_json::Value;
 
 use crate::Result;
 use crate::faults::{at_fixed_times, start_times};
-use crate::network::hide_socket_buffers;
-use crate::recording::{Observed, Setup, Values};
+use crate::network::adapt_to_harness;
+use crate::recording::{Observed, Setup, Startup, Values};
 
 /// A prediction simulates the seeds from 1 to this one.
 pub const SEEDS: usize = 50;
@@ -51,10 +53,11 @@ impl Prediction {
         stop: &AtomicBool,
     ) -> Result<Option<Prediction>> {
         let (mut spec, warm_up_ms) = (scenario.cluster_spec(profile)?, setup.warm_up_ms);
-        hide_socket_buffers(&mut spec);
+        adapt_to_harness(&mut spec);
         if let Some(starts) = &setup.faults {
             spec.faults = at_fixed_times(&spec.faults, starts)?;
         }
+        set_startup(&mut spec, setup.startup);
         let runs = parallel(threads, SEEDS, |index| {
             Ok(simulate::run(&spec, warm_up_ms, index as u64 + 1, stop).transpose())
         })?;
@@ -66,9 +69,14 @@ impl Prediction {
         }))
     }
 
+    /// Returns the results of each seed, with the same names as [`values`].
+    pub fn seeds(&self) -> &[Values] {
+        &self.runs
+    }
+
     /// Returns a row for each recorded result, sorted by name. An event that occurred in no run has none.
     pub fn compare(&self, observed: &Observed) -> Vec<Row> {
-        let values = events::values(&self.spec, self.warm_up_ms, observed);
+        let values = values(&self.spec, self.warm_up_ms, observed);
         let rows = values.iter().filter_map(|(name, real)| {
             let seeds = Vec::from_iter(
                 self.runs
@@ -93,6 +101,22 @@ impl Prediction {
             .map(|at| at.as_millis() as f64)
             .filter(|ms| *ms <= at_ms);
         earlier.fold(self.warm_up_ms as f64, f64::max)
+    }
+}
+
+/// Replaces the scenario's start-up times, which real processes ignore, with the measured or else the default ones.
+fn set_startup(spec: &mut ClusterSpec, measured: Option<Startup>) {
+    for broker in &mut spec.brokers {
+        broker.startup_time = match measured {
+            Some(it) => BrokerSpec::startup_around(SimDuration::from_millis(it.broker_ms)),
+            None => BrokerSpec::new(broker.id).startup_time,
+        };
+    }
+    let controller = SimDuration::from_millis(measured.unwrap_or_default().controller_ms);
+    for fault in &mut spec.faults {
+        if let Effect::Controller(FailoverCause::Crash, outage) = &mut fault.effect {
+            *outage = controller.max(*outage);
+        }
     }
 }
 

@@ -94,6 +94,7 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
     let brokers = spec.brokers.iter().map(|broker| BrokerSpec {
         rack: broker.rack.clone(),
         machine: broker.machine,
+        startup_time: broker.startup_time,
         throttled_replicas: broker.throttled_replicas.clone(),
         isr_check_first: Some(phase(check_period.to_duration())),
         first_fetch: phase(fetch_period),
@@ -132,7 +133,12 @@ impl Observer for Collector {
         let (at_ms, measured) = (at.as_millis() as i64, &mut self.measured);
         match event {
             _ if at > self.end => {}
-            Event::Change(Change::Broker(it)) if it.kind == BrokerChangeKind::Halted => {
+            Event::Change(Change::Broker(it))
+                if matches!(
+                    it.kind,
+                    BrokerChangeKind::Halted | BrokerChangeKind::RegistrationTimedOut
+                ) =>
+            {
                 measured.exited.insert(it.broker);
             }
             Event::Change(change) => self.events.extend(recorded(change).map(|it| (at_ms, it))),

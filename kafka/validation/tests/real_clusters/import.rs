@@ -50,6 +50,7 @@ pub(crate) fn import(name: &str, run: &Value) -> (String, Recording) {
         setup: Setup {
             faults: None,
             warm_up_ms,
+            startup: None,
         },
         observed,
         ..Recording::default()

@@ -202,7 +202,7 @@ fn each_recorded_incident_is_shown() {
     }
 }
 
-fn read_text(text: &str) -> Logs {
+pub(crate) fn read_text(text: &str) -> Logs {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, text).unwrap();
     Logs::read(&[file.path().to_owned()]).unwrap()

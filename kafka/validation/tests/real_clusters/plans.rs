@@ -15,6 +15,10 @@ reassignment-limited 4.4.0 topic.cold.compression.type=gzip => compression.type
 healthy 4.4.0 settings.log.retention.hours=1 => retention.ms
 healthy 4.4.0 settings.log.segment.bytes=2MB => segment limit
 healthy 4.4.0 broker.1.startup.time=20s => broker.1.startup.time
+quorum-lost 4.4.0 controller.voters=[1] => three or more brokers
+quorum-lost 4.4.0 link.controller.latency=5ms => controller.voters with link.controller
+dropped-packets 4.4.0 controller.voters=[1,2,3] link.follower.latency=5ms => a partition that needs proxies
+reassignment-limited 4.4.0 controller.voters=[1,2,3] => with an admin action
 leader-killed 4.4.0 defects=KAFKA-15021 => `defects`
 leader-killed 4.4.0 fixed=stale-fetch-offset => `fixed`
 healthy 4.4.0 producer.producer.client.version="2.1" => producer.client.version
