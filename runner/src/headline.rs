@@ -83,6 +83,7 @@ pub static HEADLINES: &[Headline] = &[
     metric(RecordsPending).above(0.0, "records had no outcome at the end: {}"),
     metric(ProduceWaitMsMax).with_any(RecordsDelayed, "records waited for up to {}"),
     metric(RecordsFailed).above(0.0, "records failed: {}"),
+    metric(BrokerTimeouts).above(0.0, "a broker gave up waiting for the controller"),
     metric(NetworkFullMsMax).above(0.0, "a network card or link was full for {}"),
     metric(DiskFullMsMax).above(0.0, "a disk was saturated for {}"),
     metric(SocketBufferFullMsMax).above(0.0, "a socket buffer was full for {}"),

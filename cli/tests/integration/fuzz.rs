@@ -228,7 +228,7 @@ producer = [
     .out_has("then kill the other replicas violates committed-is-kept");
     lab.run_line(&format!("{search} --set producer.slow.topic=y"))
         .code(3)
-        .out_has("then kill the other replicas not fully tested: no record");
+        .out_has("then kill the other not fully tested: no record");
 }
 
 #[test]

@@ -282,7 +282,7 @@ fn reports_name_the_real_cause() {
         ("4.4", "3s", "", "rate = '1/s', record.bytes = '2MB', acks = 'all'", "", "4 RecordTooLargeException"),
         ("4.4", "3s", "", "rate = '1/s', acks = 'all'", "broker = [{ id = 2, clock.offset = '8d' }]", "8 days ahead on broker 2"),
         ("4.4", "301s", "", "rate = '1/s', acks = 'all'", "expect = [{ that = 'kept', holds = 'timestamp_records_deleted_early == 0' }]", "1 expectation and"),
-        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "consumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "Consumers skipped records: 400"),
+        ("4.4", "8m", "", "rate = '2/s', timestamp.unit = 's', acks = 'all'", "partition.packets = 'held'\nconsumer = [{ name = 'c' }]\nfault = [{ name = 'f', kind = 'partition', from = 'c', at = '200s', for = '200s' }]", "Consumers skipped records: 400"),
         ("4.4", "70s", "", "rate = '1/s', acks = 'all'", "fault = [{ name = 'f', kind = 'shutdown', broker = 1, at = '1s' }, { name = 'g', kind = 'pause', broker = 1, at = '1.1s', for = '65s' }]", "controlled shutdown took more than a minute"),
         ("4.4", "50s", "", "rate = '500/s', acks = 1", "settings.leader.imbalance.check.interval.seconds = 20\nfault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s', 'restart.after' = '12s' }]", "records lost in a handover"),
     ];

@@ -481,8 +481,8 @@ fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
 fn a_setting_takes_effect_or_is_named() {
     run("replay gate.toml --strict --properties strimzi.yaml")
         .code(1)
-        .out_has("up to 34.5");
-    run("replay broker-killed --properties min-isr-3.properties").out_has("34.5");
+        .out_has("up to 33.5");
+    run("replay broker-killed --properties min-isr-3.properties").out_has("33.5");
     let typo = "replay gate.toml --properties typo.properties";
     run(&format!("{typo} --strict"))
         .code(3)

@@ -52,7 +52,7 @@ impl Lane {
                     ..Lane::fetch(follower_of(link), broker)
                 };
             }
-            Body::AlterPartition { .. } | Body::AlterPartitionResponse(_) => {
+            Body::AlterPartition { .. } | Body::AlterPartitionResponse { .. } => {
                 Channel::AlterPartition
             }
             Body::FetchMetadata(_) | Body::MetadataUpdate(_) => Channel::Metadata,

@@ -167,7 +167,7 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
         Body::MetadataUpdate(_) if race == Some(0) => "skips to the latest metadata".to_owned(),
         Body::RegisterResponse(Ok(_)) => "registers".to_owned(),
         Body::RegisterResponse(Err(error)) => format!("is refused registration ({error:?})"),
-        Body::AlterPartitionResponse(results) => {
+        Body::AlterPartitionResponse { results, .. } => {
             format!("gets the error {:?}", results.first()?.1.err()?)
         }
         _ => return None,

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::spec::{BrokerSpec, MachineSpec};
+use isrlab_sim::engine::Distribution;
+use isrlab_sim::spec::{BrokerSpec, MachineSpec, TimerPhases};
 use itertools::Itertools;
 
 use super::{check_order, clock, set};
@@ -14,6 +15,9 @@ use crate::file::{Broker, Duration, Machine, ScenarioFile};
 pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSpec>, Problem> {
     let with_defaults = |id| {
         let mut spec = BrokerSpec::new(id);
+        if file.timer_phases == Some(TimerPhases::Fixed) {
+            spec.startup_time = Distribution::Constant(spec.startup_time.mean());
+        }
         let threads = file.setting::<u32>("num.io.threads");
         set(&mut spec.io_threads, threads);
         if let Some(table) = &file.machine {

@@ -83,7 +83,8 @@ pub struct Broker {
     /// skipped while the previous fetch waits for its response. After the last time it stops
     /// fetching. Default: the first at `first.fetch`, then one after each response.
     pub fetches: Option<Vec<Duration>>,
-    /// Time from the start of its process until it registers with the controller. Default: `"3s"`.
+    /// Time from the start of its process until it registers with the controller. Default: from 2.25 s
+    /// to 3.75 s, at random; 3 s if `timer.phases` is `fixed`.
     #[serde(rename = "startup.time")]
     pub startup_time: Option<Delay>,
     /// Extra startup time after a crash. Default: `"0s"`.

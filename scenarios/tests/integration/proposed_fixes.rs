@@ -35,6 +35,17 @@ fn a_leader_that_keeps_its_proposal_loses_nothing() {
 }
 
 #[test]
+fn a_controller_that_ignores_an_overtaken_request_loses_nothing() {
+    let text = include_str!("../cases/failover/late-proposal.toml");
+    assert_fixed(text, "late-proposal", "forgotten-proposal");
+    let with_zookeeper = text.replace("kafka-4.4", "kafka-3.4-zk").replace(
+        "settings = {",
+        "settings = { zookeeper.session.timeout.ms = '6s',",
+    );
+    assert_fixed(&with_zookeeper, "late-proposal", "stale-fetch-offset");
+}
+
+#[test]
 fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
     for text in [
         include_str!("../../library/open-bugs/removed-replica-elected.toml"),

@@ -4,7 +4,7 @@ use super::HistoryChecker;
 use super::diagnosis::still_stalls;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
-use crate::event::{Change, Evidence, PartitionIndex, Status};
+use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Status};
 
 impl HistoryChecker {
     #[inline(never)]
@@ -34,6 +34,10 @@ impl HistoryChecker {
             Change::Unavailable(period) => {
                 let committed_at = self.partitions[period.partition].commits.last_before(now);
                 self.gauges.on_obstacle(period, committed_at, &self.waits);
+            }
+            // Kafka leaves it to an operator to start this broker again.
+            Change::Broker(it) if it.kind == BrokerChangeKind::RegistrationTimedOut => {
+                self.recovery.broker_stopped(now, it.broker)
             }
             Change::FaultStarted { .. } => self.recovery.fault_started(now),
             Change::FaultEnded { .. } => self.recovery.fault_ended(now),

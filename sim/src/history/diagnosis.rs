@@ -77,7 +77,7 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
         // A replaced leader can still commit after its successor began to lead.
         let can_be_late = matches!(
             it.cause,
-            Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal)
+            Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
         );
         Some(it.broker) == loss.leader()
             && (it.step < loss.until || can_be_late)

@@ -43,7 +43,7 @@ impl Recovery {
         use Evaluation::{Held, NotTested, Violated};
         Some(match self {
             Recovery::NoFault => return None,
-            Recovery::FaultActive => NotTested("a fault lasts to the end"),
+            Recovery::FaultActive => NotTested("a fault lasts to the end, or a broker stays down"),
             Recovery::TooShort => {
                 NotTested("the run ends less than twice the longest timeout after the last fault")
             }
@@ -92,7 +92,7 @@ pub(super) struct RecoveryCheck {
     partitions: Vec<PartitionHealth>,
     /// The number of active faults.
     faults: u32,
-    /// The `broker.id` of each broker that a fault stopped and that has not restarted.
+    /// The `broker.id` of each broker that a fault stopped or that could not register, until it restarts.
     stopped: BTreeSet<i32>,
     last_fault_end: Option<SimTime>,
     /// The periods between two faults.

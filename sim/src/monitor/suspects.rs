@@ -163,6 +163,9 @@ impl Monitor {
         for slot in leader.forgotten().without(state.maximal_isr()).iter() {
             report(slot, Defect::ForgottenProposal);
         }
+        for slot in leader.timed_out_joins().without(state.maximal_isr()).iter() {
+            report(slot, Defect::LateProposal);
+        }
         // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
         if suspects.has_raised_min_isr
             && config.profile.controller.allows_stale_min_isr()

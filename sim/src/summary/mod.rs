@@ -126,6 +126,8 @@ pub struct RunSummary {
     pub shutdown_max_ns: u64,
     /// Times a broker was fenced.
     pub brokers_fenced: u64,
+    /// Times a broker's registration or controlled shutdown timed out.
+    pub broker_timeouts: u64,
     /// ISR changes that the controller refused.
     pub isr_changes_refused: u64,
     /// Records that replicas truncated.

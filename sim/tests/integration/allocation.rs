@@ -118,7 +118,8 @@ fn busy(profile: &str, acks: Acks) -> ClusterSpec {
     }
     spec.producers[0].settings.acks = acks;
     // The short run has events of every kind, too: the summary lists those that occurred.
-    spec.producers[0].settings.metadata_max_age = SimDuration::from_secs(5);
+    // It also asks each broker for metadata.
+    spec.producers[0].settings.metadata_max_age = ms(500);
     spec.producers[0].arrivals = every_ms(5, 2);
     spec.links.producer = LinkSpec::constant(ms(3));
     spec

@@ -166,7 +166,11 @@ fn simulated(
     let verdict = if is_brief && !answers.is_empty() {
         headline::from_answers(grid, answers)
     } else {
-        let reasons = chain!(incidents::answer(details), lag::unprocessed(details));
+        let reasons = chain!(
+            incidents::broker_timeout(details),
+            incidents::answer(details),
+            lag::unprocessed(details)
+        );
         answers.splice(..0, reasons);
         headline::verdict(grid, &answers)
     };

@@ -290,6 +290,8 @@ named_enum! {
         Started = "started",
         /// The controller refused it, because the previous process still has a session.
         RegistrationRefused = "registration-refused",
+        /// It could not register in time, and exits. Precedes [`BrokerChangeKind::Stopped`].
+        RegistrationTimedOut = "registration-timed-out",
         /// The controller or ZooKeeper accepted the process.
         Registered = "registered",
         /// It may not lead or be in an ISR.
@@ -298,6 +300,8 @@ named_enum! {
         Unfenced = "unfenced",
         /// It began a controlled shutdown.
         ShuttingDown = "shutting-down",
+        /// The controller did not approve its shutdown in time. Precedes [`BrokerChangeKind::Stopped`].
+        ShutdownTimedOut = "shutdown-timed-out",
         /// The process stands still, as in a long garbage collection.
         Paused = "paused",
         /// The process continues after a pause.

@@ -106,6 +106,9 @@ described_enum! {
     ForgottenProposal, "forgotten-proposal",
         "A leader reads metadata that it already knows, and stops waiting for a follower that it has proposed \
          for the ISR. The controller then adds that follower, and can elect it without the latest records (KRaft).";
+    LateProposal, "late-proposal",
+        "A request to add a follower to the ISR times out. Its retry is refused, so the leader stops waiting for that \
+         follower. The first request then succeeds, and the follower can be elected without the latest records.";
     RemovedReplicaElected, "removed-replica-elected",
         "A reassignment removes a replica, which deletes its log. The controller still believes that it can \
          safely lead. If it is added again, it can be elected without the records.";
@@ -219,9 +222,11 @@ impl Defect {
             | Defect::NoUncleanCheck
             | Defect::NoHighWatermarkCheck
             | Defect::NoEpochStartCheck => !profile.controller.has_zookeeper(),
-            Defect::Kafka14139 | Defect::Kafka15021 | Defect::Kafka15221 | Defect::Kafka19996 => {
-                profile.controller.checks_members()
-            }
+            Defect::Kafka14139
+            | Defect::Kafka15021
+            | Defect::Kafka15221
+            | Defect::Kafka19996
+            | Defect::LateProposal => profile.controller.checks_members(),
         }
     }
 }

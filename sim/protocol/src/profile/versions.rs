@@ -199,7 +199,7 @@ impl Profile {
                           (KIP-841).", {
                 controller = kraft(3, 3);
                 new_leader_reset = NewLeaderReset::IsrNowOthersNever;
-                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal, StuckReassignment])
+                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal, LateProposal, StuckReassignment])
                     .without(&[Kafka14424, UnassignedIsrMember]);
             }
             "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \

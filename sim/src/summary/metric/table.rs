@@ -104,6 +104,9 @@ metrics! {
     BrokersFenced, "brokers_fenced", None, Count, Mean, EndOfLoad, Controller, Unobserved, Occurs, RAN,
         |s| count(s.brokers_fenced),
         "Times the controller fenced a broker, also for a shutdown.";
+    BrokerTimeouts, "broker_timeouts", Some("brokers that gave up"), Count, Mean, Settled, Brokers, Unobserved, Occurs, RAN,
+        |s| count(s.broker_timeouts),
+        "Times a KRaft broker gave up waiting for its registration or controlled shutdown, and exited.";
     RecordsTruncated, "records_truncated", None, Count, Mean, Settled, Brokers, Unobserved, Distorted, HAD_RECORDS,
         |s| count(s.records_truncated),
         "Records that a replica truncated to follow a new leader, or lost with its disk.";
@@ -139,7 +142,7 @@ metrics! {
         "Times a produce request was sent again.";
     RequestTimeouts, "request_timeouts", None, Count, Mean, Settled, Brokers, Unobserved, Distorted, REQUESTED,
         |s| count(s.produce_errors.of(ProduceError::RequestTimedOut)),
-        "Produce requests without a response within `request.timeout.ms`.";
+        "Produce requests that timed out, at the producer or at the leader.";
     NotEnoughReplicas, "not_enough_replicas", None, Count, Mean, Settled, Brokers, Unobserved, Distorted, REQUESTED,
         |s| count(s.produce_errors.of(ProduceError::NotEnoughReplicas) + s.produce_errors.of(ProduceError::NotEnoughReplicasAfterAppend)),
         "Responses with `NOT_ENOUGH_REPLICAS`, before or after the append.";
