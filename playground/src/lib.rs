@@ -559,8 +559,9 @@ mod tests {
         assert_eq!(stale("broker-killed"), json!([]));
         let [[from, until, broker]]: [[f64; 3]; 1] =
             serde_json::from_value(stale("zombie-leader")).unwrap();
+        // The cut ends at 90 s. The broker's fourth attempt to connect begins 2 s later.
         assert!(
-            (37e3..41e3).contains(&from) && (90e3..91e3).contains(&until) && broker == 1.0,
+            (37e3..41e3).contains(&from) && (92e3..93e3).contains(&until) && broker == 1.0,
             "{from} {until}"
         );
     }

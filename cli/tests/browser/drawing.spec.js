@@ -97,25 +97,25 @@ testBothBackends("a zombie leader", async (open) => {
 
   await changeSetting(page, "[[producer]] acks", "1");
   await expectEvent(page, / lost/);
-  const losses = /^✗ 5,1\d\d acknowledged records will be lost$/;
+  const losses = /^✗ 5,3\d\d acknowledged records will be lost$/;
   await expectIncident(page, 60, { ...zombie, losses });
   // Each partition gets 50 records a second, and broker 1 was replaced 21 s ago.
   await expect(broker(page, 1).locator(".note .diverged")).toHaveText([
     "1.1K diverged",
     "1.1K diverged",
   ]);
-  // The bar spans 1.25 times the 2,552 records that diverge in the end.
+  // The bar spans 1.25 times the 2,652 records that diverge in the end.
   const log = broker(page, 1).locator(".log");
-  expect((await width(log.locator(".diverged"))) / (await width(log))).toBeCloseTo(1052 / 3190, 1);
+  expect((await width(log.locator(".diverged"))) / (await width(log))).toBeCloseTo(1052 / 3315, 1);
   await seek(page, 100);
-  await expect(page.locator(".losses")).toHaveText(/^✗ 5,1\d\d acknowledged records lost$/);
-  await expect(broker(page, 2).locator(".note .lost")).toHaveText("2.6K lost");
+  await expect(page.locator(".losses")).toHaveText(/^✗ 5,3\d\d acknowledged records lost$/);
+  await expect(broker(page, 2).locator(".note .lost")).toHaveText("2.7K lost");
 
   // A second stale leader does not make the first loss a future one again.
   await inject(link(page, "2 to controller"), "Cut");
   await expectEvent(page, "Broker 2 still acts");
   await seek(page, 115);
-  await expect(page.locator(".losses")).toHaveText(/^✗ 5,1\d\d records lost, [\d,]+ more will be$/);
+  await expect(page.locator(".losses")).toHaveText(/^✗ 5,3\d\d records lost, [\d,]+ more will be$/);
 });
 
 testBothBackends("a lost zone", async (open) => {

@@ -80,7 +80,7 @@ fn a_second_cut_matters_only_if_it_drops_the_retransmission() {
 #[test]
 fn a_sender_stops_if_only_its_acknowledgements_are_dropped() {
     let cut = "from = 1, to = 'app', both.ways = false, at = '10s', for = '4s'";
-    assert_waits(&with_cuts(&[cut], "60s").replace("'all'", "0"), 6.1);
+    assert_waits(&with_cuts(&[cut], "60s").replace(r#""all""#, "0"), 6.1);
 }
 
 /// The old connections would stay silent until 64 s.

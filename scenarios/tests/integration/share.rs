@@ -515,7 +515,8 @@ fn faults_of_the_network_and_of_leaders_stop_a_member() {
     for (fault, polls) in [
         // Polls end at 2 s, 3 s and so on. The second one is acknowledged at 7.5 s.
         ("kind = 'pause'\nbroker = 1\nfor = '5s'", 5),
-        ("kind = 'partition'\nfrom = ['g']\nfor = '5s'", 5),
+        // TCP retransmits that acknowledgement at 9.7 s.
+        ("kind = 'partition'\nfrom = ['g']\nfor = '5s'", 3),
         // The second one is not acknowledged, and the member moves to the new leader.
         ("kind = 'election'\nleader = 2", 8),
         // A response of 1,096 bytes takes another second.

@@ -324,9 +324,6 @@ pub enum Impairment {
 }
 
 impl Impairment {
-    /// With default timeouts, brokers reach each other at most this long after [`Self::Drop`] ends.
-    pub const RECONNECT_TIME: SimDuration = SimDuration::from_secs(14);
-
     /// Whether no message passes.
     pub fn is_cut(self) -> bool {
         matches!(self, Self::Stall | Self::Drop)

@@ -42,6 +42,9 @@ use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 use crate::spec::clock::{ClockSpec, TimestampUnit};
 use crate::spec::invariant::Invariant;
 
+/// The longest wait for a broker's next SYN with default setup timeouts, including a fetcher's backoff.
+const SYN_WAIT_MAX: SimDuration = SimDuration::from_secs(14);
+
 /// No run settles for longer than this.
 pub const SETTLING_MAX: SimDuration = SimDuration::from_secs(3_600);
 
@@ -110,6 +113,11 @@ impl ClusterSpec {
         self.consumers.iter().map(|it| &it.name).chain(groups)
     }
 
+    /// Returns how long a broker can need to replace a connection whose packets were dropped.
+    pub fn reconnect_time(&self) -> SimDuration {
+        SYN_WAIT_MAX.max(self.replication.controller_socket_timeout)
+    }
+
     /// Returns the time without faults after which every partition must have recovered: twice the
     /// longest timeout.
     pub fn quiet_time(&self) -> SimDuration {
@@ -122,9 +130,7 @@ impl ClusterSpec {
         let delays = self.faults.iter().filter_map(|fault| match fault.effect {
             Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
             | Effect::Links(_, Impairment::Delay(extra), _) => Some(extra),
-            Effect::Links(_, Impairment::Drop, _) => {
-                Some(Impairment::RECONNECT_TIME.max(self.replication.controller_socket_timeout))
-            }
+            Effect::Links(_, Impairment::Drop, _) => Some(self.reconnect_time()),
             _ => None,
         });
         let timeouts = [

@@ -12,7 +12,7 @@ use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerRules;
-use isrlab_sim::spec::{ClusterSpec, Impairment};
+use isrlab_sim::spec::ClusterSpec;
 use random::Random;
 
 use super::{Corpus, Visit};
@@ -322,7 +322,7 @@ impl Generator {
         let mut quiet_time = spec.quiet_time();
         if packets != Some(Packets::Held) && faults.iter().any(|it| it.kind == FaultKind::Partition)
         {
-            quiet_time = quiet_time.max(Impairment::RECONNECT_TIME * 2);
+            quiet_time = quiet_time.max(spec.reconnect_time() * 2);
         }
         SimDuration::from_secs((end + restart + quiet_time).as_secs())
     }
