@@ -28,7 +28,24 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
     let applies = spec.profile.waits_for_fetchers()
         && summary.leader_changes > 0
         && started_faults(spec, summary).any(|it| silences_broker(spec, &it.effect));
-    BTreeSet::from_iter(applies.then(|| fetcher.to_owned()))
+    let metadata = "the loss of a voter's metadata with its disk. If a majority of the voters \
+        lose their disks, a real cluster can forget its topics.";
+    let has_combined_nodes =
+        (spec.quorum.voters.iter()).any(|it| matches!(it.node, Node::Broker(_)));
+    let loses_disk = started_faults(spec, summary).any(|it| {
+        matches!(
+            it.effect,
+            Effect::Brokers(_, BrokerFault::Stop(spec::Stop::DiskLoss, _))
+        )
+    });
+    [
+        (applies, fetcher),
+        (has_combined_nodes && loses_disk, metadata),
+    ]
+    .into_iter()
+    .filter(|(applies, _)| *applies)
+    .map(|(_, text)| text.to_owned())
+    .collect()
 }
 
 fn started_faults<'a>(

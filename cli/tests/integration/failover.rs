@@ -230,6 +230,25 @@ fn the_voters_come_from_a_users_files() {
 }
 
 #[test]
+fn a_quorum_that_is_not_the_users_is_reported() {
+    let lab = lab();
+    let replay = |options| {
+        run_in(
+            &lab,
+            &format!("replay combined-nodes.toml --no-files --strict {options}"),
+        )
+    };
+    let voter =
+        "process.roles=broker,controller\ncontroller.quorum.voters=1@a:1\nmin.insync.replicas=1";
+    lab.write("one", voter);
+    replay("--properties one")
+        .code(3)
+        .err_has("differ in their number");
+    replay("--properties combined.properties").err_has("replace these voters");
+    replay("--set fault.crash-1.kind=disk-loss").out_has("the loss of a voter's metadata");
+}
+
+#[test]
 fn a_topic_decides_about_its_unclean_elections() {
     let lab = lab();
     lab.write("brokers.properties", "unclean.leader.election.enable=true");

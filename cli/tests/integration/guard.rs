@@ -125,6 +125,7 @@ fn every_scenario_has_its_stored_results() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn every_case_can_be_traced() {
     for path in scenarios(cases::FOLDER).iter().filter(|it| must_pass(it)) {
         let scenario = Scenario::from_path(path, false).unwrap();

@@ -48,6 +48,7 @@ fn played(output: &str) -> &str {
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn a_finding_of_fuzz_is_a_story() {
     let lab = Lab::new();
     let search = "isrlab fuzz --seeds 40 --profile kafka-3.9 --rule hybrid --set defects=no-high-watermark-check \

@@ -71,7 +71,12 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
             start + fault.effect.active_time().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
         match &fault.effect {
             // A fault of a voter can delay the heartbeats and the fencing of any broker.
-            _ if !plan.combined.is_empty() => start <= at_ms,
+            Effect::Brokers(_, BrokerFault::Stop(..)) | Effect::Restarts(..)
+                if !plan.combined.is_empty() =>
+            {
+                start <= at_ms
+            }
+            _ if !plan.combined.is_empty() => (start..end).contains(&at_ms),
             // A shutdown lasts until the broker reaches the controller.
             Effect::Brokers(_, BrokerFault::Stop(Stop::Shutdown, _)) | Effect::Restarts(..) => {
                 is_target && start <= at_ms

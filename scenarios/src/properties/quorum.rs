@@ -8,7 +8,7 @@ use itertools::Itertools;
 use super::java::Entry;
 use super::yaml::Pool;
 use super::{Properties, Setting, layers_for};
-use crate::file::{ScenarioFile, VOTERS_MAX};
+use crate::file::{Node, ScenarioFile, VOTERS_MAX};
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
@@ -105,16 +105,24 @@ impl Properties {
     pub(crate) fn place_voters(&mut self, scenario: &ScenarioFile, brokers: &[BrokerSpec]) {
         let place = std::mem::take(&mut self.controllers.place);
         // Without racks, no fault of a broker affects a dedicated voter.
-        if place.is_empty() || !(self.controllers.has_combined || brokers[0].rack.is_some()) {
+        let can_fail = self.controllers.has_combined || brokers[0].rack.is_some();
+        if place.is_empty() || (!can_fail && scenario.voters.is_empty()) {
             return;
-        }
-        if !scenario.voters.is_empty() {
-            let note = format!("{place}: the scenario's controller.voters replace these voters");
-            return self.file_notes.push(note);
         }
         let Some(voters) = self.controllers.voters(brokers) else {
             return self.note_unused(ROLES, &place, UNPLACED);
         };
+        if !scenario.voters.is_empty() {
+            let combined = voters.iter().filter(|it| it.parse::<i32>().is_ok());
+            let own = scenario.voters.iter();
+            let own_combined = own.filter(|it| matches!(it, Node::Broker(_)));
+            if (voters.len(), combined.count()) != (scenario.voters.len(), own_combined.count()) {
+                let reason = "the scenario's controller.voters differ in their number or roles";
+                return self.note_unused(ROLES, &place, reason);
+            }
+            let note = format!("{place}: the scenario's controller.voters replace these voters");
+            return self.file_notes.push(note);
+        }
         let value = format!("[{}]", voters.join(", "));
         self.file_notes.push(format!(
             "{place}: the quorum is read as controller.voters = {value}"

@@ -211,6 +211,7 @@ fn timestamps() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full searches"]
 fn an_isr_change_allocates_only_its_list_of_replicas() {
     // One follower pauses for longer than the lag time, again and again.
     let mut spec = busy("post-4485", Acks::Leader);

@@ -180,6 +180,10 @@ fn the_twenty_runs_have_their_documented_results() {
             (recording.name, values(&spec, 0, &recording.observed))
         },
     );
+    if runs.len() == 0 {
+        let has_results = folder(GROUP).join("blind.md").exists();
+        return assert!(!has_results, "there are results without recordings");
+    }
     assert_eq!(
         runs.len(),
         scenarios().len(),
