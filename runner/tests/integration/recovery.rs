@@ -96,7 +96,8 @@ fn failures() -> impl Strategy<Value = Case> {
                 // Small requests can pile up for longer than the rest of the run.
                 producer.settings.set("batch.size", None::<u64>);
                 producer.settings.set("buffer.memory", None::<u64>);
-
+                // Without a retry, leader balancing can fail the last record. Recovery is then not tested.
+                producer.settings.set("retries", i32::MAX);
                 producer.records_per_request = None;
                 stop_arrivals(producer, file.duration.0);
             }

@@ -112,7 +112,10 @@ fn a_short_pause_keeps_the_controller_and_a_shutdown_hands_it_over() {
     assert_eq!(seen.active[1], (11_000, "broker 1".to_owned()));
     let seen = run(COMBINED, "'rolling-restart', restart.after = '1s'", 1);
     assert!(seen.active[1].0 < seen.fenced[0].0 + 1_000, "{seen:?}");
-    assert!(seen.fenced.len() == 3 && !seen.states.contains(&NoMajority));
+    // Broker 2 is fenced again when its old session ends. The others take their sessions with them.
+    let fenced = Vec::from_iter(seen.fenced.iter().map(|it| it.1));
+    assert_eq!(fenced, [1, 2, 2, 3]);
+    assert!(!seen.states.contains(&NoMajority));
 }
 
 #[test]

@@ -174,6 +174,7 @@ fn random_latencies_service_times_and_arrivals() {
 #[test]
 fn limited_bandwidth_and_batches_of_several_sizes() {
     let mut spec = busy("post-4485", Acks::Leader);
+    spec.producers[0].settings.metadata_max_age = ms(5_000);
     spec.links.producer.bandwidth = Some(1_000_000);
     spec.links.follower.bandwidth = Some(10_000_000);
     let mut large = spec.producers[0].clone();
