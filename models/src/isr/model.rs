@@ -8,9 +8,11 @@
 //! answers questions about liveness, such as how long a follower can stay outside the ISR. stateright's `eventually`
 //! cannot: it only checks acyclic paths, and can miss a violation where two paths join.
 
-use std::sync::{Arc, Mutex};
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 
-use ahash::AHashMap;
 use isrlab_checker::{PropertyInfo, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
@@ -25,12 +27,12 @@ pub(super) struct IsrModel {
     /// The ISR rule, the lag time, and how the followers fetch.
     pub setting: Setting,
     pub monitors: Vec<Monitor>,
-    /// States that differ only in their premises have the same successors. If this is set, only the first of them has
-    /// actions. A breadth-first search then finds the same states and paths in fewer steps.
-    pub first_premises: Option<Arc<Mutex<FirstPremises>>>,
+    /// A bit for each monitor whose premise has been true in this search; `None` to keep all states apart.
+    ///
+    /// States that differ only in their premises have the same successors. So a premise makes a new state only if it
+    /// is true for the first time, or its counter is above the limit. The verdicts and counterexamples stay the same.
+    pub seen_premises: Option<Arc<AtomicU32>>,
 }
-
-type FirstPremises = AHashMap<(State, [u16; properties::ALL.len()]), u32>;
 
 /// One property to check: the counter is at most `max` whenever its premise is true.
 #[derive(Clone, Copy, Debug)]
@@ -41,13 +43,22 @@ pub(super) struct Monitor {
     pub exact: Option<u16>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MonitoredState {
     pub state: State,
     /// The value of each monitor's counter.
     pub values: [u16; properties::ALL.len()],
     /// A bit for each monitor, set if its premise was true in the step into this state.
     premises: u32,
+    /// Those of `premises` that make this a state of its own; see [`IsrModel::seen_premises`].
+    distinct_premises: u32,
+}
+
+/// stateright identifies a state by its hash.
+impl Hash for MonitoredState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.state, self.values, self.distinct_premises).hash(hasher);
+    }
 }
 
 impl Model for IsrModel {
@@ -63,18 +74,12 @@ impl Model for IsrModel {
             state,
             values,
             premises: 0,
+            distinct_premises: 0,
         };
         Vec::from_iter(initial_states(&self.setting).into_iter().map(start))
     }
 
     fn actions(&self, from: &MonitoredState, actions: &mut Vec<Action>) {
-        if let Some(first) = &self.first_premises {
-            let mut first = first.lock().expect("no holder panics");
-            let key = (from.state, from.values);
-            if *first.entry(key).or_insert(from.premises) != from.premises {
-                return;
-            }
-        }
         for_each_action(&self.setting, &from.state, |action| actions.push(action));
     }
 
@@ -84,6 +89,7 @@ impl Model for IsrModel {
             state: step.after,
             values: from.values,
             premises: 0,
+            distinct_premises: 0,
         };
         for (index, (monitor, value)) in self.monitors.iter().zip(&mut next.values).enumerate() {
             let (update, premise) = (monitor.counter.update)(&step);
@@ -92,7 +98,11 @@ impl Model for IsrModel {
                 *value = update.apply(*value);
             }
             next.premises |= u32::from(premise) << index;
+            next.distinct_premises |= u32::from(premise && *value > monitor.max) << index;
         }
+        let seen =
+            (self.seen_premises.as_ref()).map_or(0, |it| it.fetch_or(next.premises, Relaxed));
+        next.distinct_premises |= next.premises & !seen;
         Some(next)
     }
 
@@ -134,8 +144,8 @@ mod tests {
     use crate::check::budget::Budget;
 
     #[test]
-    fn expanding_only_the_first_premises_changes_no_result() {
-        let search = |first_premises| {
+    fn merging_states_with_seen_premises_changes_no_result() {
+        let search = |seen_premises| {
             let monitor = |counter| Monitor {
                 counter,
                 max: 0,
@@ -144,12 +154,14 @@ mod tests {
             Budget::unlimited().search(&IsrModel {
                 setting: Setting::of(IsrProfile::Pre4485),
                 monitors: properties::ALL.map(monitor).to_vec(),
-                first_premises,
+                seen_premises,
             })
         };
-        let (all, first) = (search(None), search(Some(Arc::default())));
-        assert!(first.transitions < all.transitions);
-        assert_eq!(first.distinct_states, all.distinct_states);
-        assert_eq!(first.properties, all.properties);
+        let (all, merged) = (search(None), search(Some(Arc::default())));
+        assert!(merged.distinct_states < all.distinct_states);
+        for (all, merged) in all.properties.iter().zip(&merged.properties) {
+            assert_eq!(merged.verdict, all.verdict, "{}", all.name);
+            assert_eq!(merged.counterexample, all.counterexample, "{}", all.name);
+        }
     }
 }

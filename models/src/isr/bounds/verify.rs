@@ -53,7 +53,7 @@ pub fn verify(
     let model = IsrModel {
         setting: setting.clone(),
         monitors: monitors.collect(),
-        first_premises: Some(Arc::default()),
+        seen_premises: Some(Arc::default()),
     };
     let report = budget.search(&model);
     if report

@@ -411,7 +411,7 @@ impl Finding {
             .map(|it| it.value - u16::from(it.violates()));
         let model = IsrModel {
             setting: setting.clone(),
-            first_premises: None,
+            seen_premises: None,
             monitors: vec![Monitor {
                 counter,
                 max: counter.limit_in(setting).or(reached).unwrap_or(0),
