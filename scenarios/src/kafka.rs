@@ -62,6 +62,42 @@ pub(crate) fn fixed_default(owner: &str, name: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
 
+    fn matches(pattern: &str, name: &str) -> bool {
+        let text = pattern.trim_matches('*');
+        match (pattern.starts_with('*'), pattern.ends_with('*')) {
+            (true, true) => name.contains(text),
+            (true, false) => name.ends_with(text),
+            (false, true) => name.starts_with(text),
+            (false, false) => name == text,
+        }
+    }
+
+    /// So no setting passes `--strict` only because nobody thought of it.
+    #[test]
+    fn each_setting_is_simulated_or_has_a_default_or_is_harmless() {
+        let harmless = parse(include_str!("../tests/harmless_settings.txt"));
+        let mut undecided = Vec::new();
+        for (owner, table) in [
+            ("broker", "settings"),
+            ("group", "settings"),
+            ("topic", "topic"),
+            ("producer", "producer"),
+            ("consumer", "consumer"),
+        ] {
+            let is_decided = |name: &str| {
+                // `[settings]` also has a setting of share consumers.
+                let has_key = |table| SchemaNode::section(table).key(name).is_some();
+                has_key(table)
+                    || (has_key("settings") && !is_setting_of("broker", name))
+                    || fixed_default(owner, name).is_some()
+                    || harmless.keys().any(|pattern| matches(pattern, name))
+            };
+            let names = setting_names().filter(|name| is_setting_of(owner, name));
+            undecided.extend(names.filter(|it| !is_decided(it)).map(|it| (owner, it)));
+        }
+        assert_eq!(undecided, []);
+    }
+
     #[test]
     fn each_fixed_setting_exists_and_is_not_simulated() {
         for (line, owners) in FIXED.iter() {

@@ -552,7 +552,7 @@ impl Properties {
                 shown.unwrap_or("not set")
             );
             self.unused.push(UnusedSetting::new(name, place, &reason));
-        } else if default.is_some() && name.ends_with(RECOVERY) {
+        } else if default == fixed_default("producer", RECOVERY) {
             self.recovery = Some((value.eq_ignore_ascii_case("rebootstrap"), place.to_owned()));
         }
         usize::from(default.is_some())
