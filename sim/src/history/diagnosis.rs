@@ -19,7 +19,6 @@ const RULES: &[fn(&Loss) -> Option<Cause>] = &[
     last_isr_member_removed,
     rewritten_in_same_epoch,
     earlier_wrong_election,
-    truncated_before_leading,
     last_copy_reassigned,
 ];
 
@@ -137,17 +136,6 @@ fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
             .is_some_and(|term| (loss.span.term <= term && lacked_them) || deleted_late(loss, it))
     })?;
     wrong.eligible_by.map(Cause::Defect)
-}
-
-/// A defect made the first leader without the records truncate them. A broker that still has them
-/// can be elected later, and never lead.
-fn truncated_before_leading(loss: &Loss) -> Option<Cause> {
-    let first = (loss.replicas.tenures.iter().rev())
-        .filter(|it| it.leads && it.step <= loss.until)
-        .take_while(|it| loss.held_until(it.broker) < Some(it.step))
-        .last()?;
-    let removed = loss.final_removal(first.broker)?;
-    blame(loss, removed).filter(|_| matches!(removed.reason, Removal::Truncation(_)))
 }
 
 /// A reassignment deleted the last copy, and nobody was elected afterwards.

@@ -55,7 +55,13 @@ impl<'a> Loss<'a> {
         let had_records = |it: &Tenure| {
             loss.held_until(it.broker) > Some(it.step) && !loss.removed_in_former_role(it)
         };
-        if let Some(last) = replicas.tenures.iter().rposition(had_records) {
+        // Once a broker has led without the records, only one that leads with them brings them back.
+        let tenures = replicas.tenures.iter().enumerate().rev();
+        let end = (tenures.filter(|(_, it)| it.leads))
+            .take_while(|(_, it)| !had_records(it) && it.newest_term >= Some(span.term))
+            .last()
+            .map_or(replicas.tenures.len(), |(index, _)| index);
+        if let Some(last) = replicas.tenures[..end].iter().rposition(had_records) {
             loss.elections = &replicas.tenures[last + 1..];
         }
         if let Some(first) = loss.elections.iter().position(|it| it.leads) {
