@@ -46,6 +46,14 @@ fn a_controller_that_ignores_an_overtaken_request_loses_nothing() {
 }
 
 #[test]
+fn a_leader_that_waits_for_its_registration_keeps_its_high_watermark() {
+    let text = include_str!("../cases/failover/unregistered-leader.toml");
+    assert_fixed(text, "unregistered-leader", "late-proposal");
+    let (before_the_bug, _) = text.split_once("[[expect]]").unwrap();
+    assert!(causes(&before_the_bug.replace("kafka-4.4", "kafka-3.4")).is_empty());
+}
+
+#[test]
 fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
     for text in [
         include_str!("../../library/open-bugs/removed-replica-elected.toml"),

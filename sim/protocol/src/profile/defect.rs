@@ -109,6 +109,9 @@ described_enum! {
     LateProposal, "late-proposal",
         "A request to add a follower to the ISR times out. Its retry is refused, so the leader stops waiting for that \
          follower. The first request then succeeds, and the follower can be elected without the latest records.";
+    UnregisteredLeader, "unregistered-leader",
+        "A restarted leader leads again before it has registered, and does not know the ISR change of its last process. \
+         Its high watermark passes the proposed follower, and it later truncates those records (KRaft from 3.5 on).";
     RemovedReplicaElected, "removed-replica-elected",
         "A reassignment removes a replica, which deletes its log. The controller still believes that it can \
          safely lead. If it is added again, it can be elected without the records.";
@@ -215,6 +218,7 @@ impl Defect {
             Defect::Kafka13173
             | Defect::Kafka19522
             | Defect::ForgottenProposal
+            | Defect::UnregisteredLeader
             | Defect::RemovedReplicaElected
             | Defect::MinIsrOfPartition0
             | Defect::StuckReassignment

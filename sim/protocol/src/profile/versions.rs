@@ -208,11 +208,12 @@ impl Profile {
                 defects = profile.defects.without(&[Kafka14704]);
             }
             "kafka-3.5", "ISR changes carry broker epochs, so a broker that lost its disk cannot slip into the ISR \
-                          (KIP-903). A starting broker opens its ports only after it is unfenced.", {
+                          (KIP-903). A starting broker leads and follows before it has registered, but opens its \
+                          ports only after it is unfenced.", {
                 controller = kraft(3, 5);
                 throttle = throttle(LagWithoutRecords::UpdatedIfUnknown);
                 opens_ports_when_unfenced = true;
-                defects = profile.defects.with(&[Kafka15221, Kafka15510]).without(&[Kafka14139]);
+                defects = profile.defects.with(&[Kafka15221, Kafka15510, UnregisteredLeader]).without(&[Kafka14139]);
             }
             "kafka-3.6", "The high watermark no longer waits for a follower outside the ISR that is fenced or \
                           shutting down (KAFKA-15021).", {
@@ -310,7 +311,12 @@ const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
         defects: with_kraft
             .defects
             .with(&[Kafka14424, UnassignedIsrMember])
-            .without(&[ForgottenProposal, StuckReassignment, RemovedReplicaElected]),
+            .without(&[
+                ForgottenProposal,
+                UnregisteredLeader,
+                StuckReassignment,
+                RemovedReplicaElected,
+            ]),
         ..*with_kraft
     }
 }
