@@ -14,9 +14,10 @@ impl HistoryChecker {
         match *change {
             Change::Election(it) => self.replicas(it.partition).elect(now, it),
             Change::Role(it) if !it.leads => self.replicas(it.partition).resign(it.broker),
-            Change::Role(it) if !it.is_starting => {
-                self.lead(it.partition, it.broker, it.leader_epoch)
-            }
+            Change::Role(it) if it.is_starting => self
+                .replicas(it.partition)
+                .take_role(it.broker, it.leader_epoch),
+            Change::Role(it) => self.lead(it.partition, it.broker, it.leader_epoch),
             Change::Truncation(it) => self
                 .replicas(it.partition)
                 .truncate(now, it.broker, it.to, it.reason),

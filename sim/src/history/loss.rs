@@ -55,10 +55,11 @@ impl<'a> Loss<'a> {
         let had_records = |it: &Tenure| {
             loss.held_until(it.broker) > Some(it.step) && !loss.removed_in_former_role(it)
         };
-        // Once a broker has led without the records, only one that leads with them brings them back.
-        let tenures = replicas.tenures.iter().enumerate().rev();
-        let end = (tenures.filter(|(_, it)| it.leads))
-            .take_while(|(_, it)| !had_records(it) && it.newest_term >= Some(span.term))
+        // Once a broker has led without the records, an election alone does not bring them back.
+        let restores = |it: &Tenure| it.has_role && had_records(it);
+        let end = (replicas.tenures.iter().enumerate().rev())
+            .take_while(|(_, it)| it.newest_term >= Some(span.term) && !restores(it))
+            .filter(|(_, it)| it.leads)
             .last()
             .map_or(replicas.tenures.len(), |(index, _)| index);
         if let Some(last) = replicas.tenures[..end].iter().rposition(had_records) {
