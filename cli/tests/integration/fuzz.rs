@@ -194,6 +194,52 @@ invariant = [{ name = 'led', condition = 'has_leader' }]";
         .out_has("lose a rack violates led");
 }
 
+/// Cutting off two of three combined nodes would stop the controller, so the ISR could not shrink.
+#[test]
+fn classic_faults_find_the_only_copy_among_combined_nodes() {
+    let lab = lab_with("");
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --duration 60s --set controller.voters=[1,2,3]";
+    lab.run_line(search)
+        .code(1)
+        .out_has("then destroy the leader's disk violates committed-is-kept");
+    let search = format!("{search} --set min.insync.replicas=2");
+    lab.run_line(&search)
+        .code(0)
+        .out_has("then destroy the leader's disk survived");
+    lab.run_line(&format!("{search} --set replica.lag.time.max.ms=60s"))
+        .code(3)
+        .out_has("it needs a longer fuzz.length.max");
+}
+
+#[test]
+fn classic_faults_reach_a_single_replica_and_the_voters_of_a_rack() {
+    let lab = Lab::new();
+    let text = "title = 't'\nduration = '30s'\nbrokers = 2\nracks = ['a', 'b']\ncompare = 'kafka-4.4'
+topic = [{ name = 'safe', replicas = [1, 2] }]\nproducer = [{ name = 'p', topic = 'safe', rate = '2/s' }]\n";
+    let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict";
+    let weak = text
+        .replace(
+            "[1, 2] }",
+            "[1, 2], min.insync.replicas = 2 }, { name = 'weak', replicas = [2] }",
+        )
+        .replace(
+            "'2/s' }",
+            "'2/s' }, { name = 'q', topic = 'weak', rate = '2/s' }",
+        );
+    lab.write("c.toml", weak);
+    lab.run_line(search)
+        .code(1)
+        .out_has("then destroy the leader's disk violates committed-is-kept");
+
+    let limit = "expect = [{ that = 'led', holds = 'leaderless_ms_max <= 20s' }]";
+    for (third, result) in [("controller", "survived"), ("rack a", "violates")] {
+        let voters = format!("controller.voters = ['rack a', 'rack b', '{third}']");
+        lab.write("c.toml", format!("{text}{limit}\n{voters}"));
+        lab.run_line(search)
+            .out_has(&format!("lose a rack {result}"));
+    }
+}
+
 #[test]
 fn a_cluster_survives_only_what_was_tested() {
     let lab = Lab::new();
@@ -248,10 +294,29 @@ expect = [{ that = 'short', holds = 'unavailable_ms_max <= 15s' }]";
 
 #[test]
 fn classic_faults_cause_an_unclean_election() {
-    lab_with("[settings]\nunclean.leader.election.enable = true\nmin.insync.replicas = 2")
-        .run_line("isrlab fuzz c.toml --no-files --seeds 1 --strict")
+    let lab =
+        lab_with("[settings]\nunclean.leader.election.enable = true\nmin.insync.replicas = 2");
+    // The follower that is cut off can be the only voter.
+    for options in ["", "--duration 70s --set controller.voters=[3]"] {
+        lab.run_line(&format!(
+            "isrlab fuzz c.toml --no-files --seeds 1 --strict {options}"
+        ))
         .code(1)
         .out_has("then kill the other replicas violates committed-is-kept");
+    }
+}
+
+/// Followers at the log end stay in the ISR. The second record comes too late to remove them before the disk is lost at 51 s.
+#[test]
+fn a_stall_that_removes_no_follower_has_tested_nothing() {
+    let lab = Lab::new();
+    let arrivals = "arrivals = { kind = 'recorded', times = ['0s', '50.9s'] }";
+    lab.write("c.toml", CLUSTER.replace("rate = \"2/s\"", arrivals));
+    let options =
+        "--strict --duration 60s --set controller.voters=[1,2,3] --set timer.phases=fixed";
+    let search = format!("isrlab fuzz c.toml --no-files --seeds 1 --format json {options}");
+    let gap = &lab.run_line(&search).code(3).json()["search"]["classics"][5]["gap"];
+    assert_eq!(gap, "no follower left the ISR during the first fault");
 }
 
 /// In the whole run, leader balancing changes which records differ.

@@ -10,16 +10,17 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Instant;
 
+use isrlab_scenarios::file::Fault;
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
-    Cause, Change, Event, Interest, Observer, PartitionIndex, RecordEvent, Tee,
+    Cause, Change, Event, Interest, IsrChangeKind, Observer, PartitionIndex, RecordEvent, Tee,
 };
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::generate::{Sequence, TOO_SHORT};
+use super::generate::{Sequence, UNCHOSEN_OBSTACLES};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
@@ -148,11 +149,34 @@ pub fn shorten(cell: &mut Cell, index: u64) {
         && !expectations.any(|it| it.needs_whole_duration());
 }
 
-/// Records when each partition is first offered a record while a fault is active.
+/// Records whether the faults of a run met records and had an effect. Each map has the first time for each partition.
 #[derive(Default)]
 struct Exposure {
     active_faults: u32,
-    partitions: BTreeMap<PartitionIndex, SimTime>,
+    sent: BTreeMap<PartitionIndex, SimTime>,
+    sent_in_fault: BTreeMap<PartitionIndex, SimTime>,
+    shrunk: BTreeMap<PartitionIndex, SimTime>,
+}
+
+impl Exposure {
+    /// Returns why a classic sequence of `faults` has tested none of the `partitions`.
+    fn gap(&self, faults: &[Fault], partitions: &[PartitionIndex]) -> Option<&'static str> {
+        let lacks = |times: &BTreeMap<_, SimTime>, before: Option<SimTime>| {
+            let mut times = partitions.iter().filter_map(|it| times.get(it));
+            !times.any(|&time| before.is_none_or(|end| time < end))
+        };
+        let first = faults.first()?;
+        let second_step = faults.iter().map(|it| it.at.time()).dedup().nth(1);
+        if first.kind.loses_data() {
+            lacks(&self.sent, Some(first.at.time()))
+                .then_some("no record was sent before the fault")
+        } else if lacks(&self.sent_in_fault, second_step) {
+            Some("no record was sent during the first fault")
+        } else {
+            (second_step.is_some() && lacks(&self.shrunk, second_step))
+                .then_some("no follower left the ISR during the first fault")
+        }
+    }
 }
 
 impl Observer for Exposure {
@@ -167,8 +191,14 @@ impl Observer for Exposure {
         match event {
             Event::Change(Change::FaultStarted { .. }) => self.active_faults += 1,
             Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
-            Event::Record(RecordEvent::Sent { stream, .. }) if self.active_faults > 0 => {
-                self.partitions.entry(stream.partition).or_insert(at);
+            Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Shrink => {
+                self.shrunk.entry(change.partition).or_insert(at);
+            }
+            Event::Record(RecordEvent::Sent { stream, .. }) => {
+                self.sent.entry(stream.partition).or_insert(at);
+                if self.active_faults > 0 {
+                    self.sent_in_fault.entry(stream.partition).or_insert(at);
+                }
             }
             _ => {}
         }
@@ -233,14 +263,6 @@ impl Attempt {
         if !has_faults && self.records_failed > 0 {
             return Some("records failed even without a fault".into());
         }
-        let is_idle = !partitions
-            .iter()
-            .filter_map(|it| self.exposure.partitions.get(it))
-            .any(|&sent| {
-                faults
-                    .get(1)
-                    .is_none_or(|it| sent < SimTime::ZERO + it.at.0)
-            });
         let untested = self.checks.iter().find_map(|check| {
             if is_counter(check) {
                 return Some(check.evidence.clone());
@@ -252,8 +274,7 @@ impl Attempt {
             (check.status == Status::NotTested && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
         });
-        untested
-            .or((has_faults && is_idle).then(|| "no record was sent during the first fault".into()))
+        untested.or(self.exposure.gap(faults, partitions).map(String::from))
     }
 }
 
@@ -376,8 +397,8 @@ impl Campaign {
             let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
             let findings = Vec::from_iter(findings.sorted().dedup());
             let gap = (sequence.partitions.iter()).find_map(|(run, it)| runs[*run].gap(it));
-            // The user has chosen the other limits of the search.
-            let too_short = sequence.obstacle.as_ref().filter(|it| *it == TOO_SHORT);
+            let too_short =
+                (sequence.obstacle.as_ref()).filter(|it| UNCHOSEN_OBSTACLES.contains(&it.as_str()));
             // A sequence that violates a property has its answer.
             let inconclusive = gap.as_ref().filter(|_| findings.is_empty());
             if let Some(reason) = too_short.or(inconclusive) {

@@ -6,7 +6,7 @@ use isrlab_scenarios::file::{
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, PartitionIndex, RecordEvent};
-use isrlab_sim::spec::{ClusterSpec, Partitioner, ProducerSpec};
+use isrlab_sim::spec::{self, ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
@@ -19,8 +19,11 @@ const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 /// A later step keeps this distance from the limits of its start.
 const MARGIN: SimDuration = SimDuration::from_secs(1);
 
-/// The obstacle of a sequence that does not fit into the scenario's duration.
-pub(crate) const TOO_SHORT: &str = "the duration is too short";
+const DURATION_TOO_SHORT: &str = "the duration is too short";
+const DEFAULT_LENGTH_TOO_SHORT: &str = "it needs a longer fuzz.length.max";
+
+/// The obstacles that are not a limit that the user chose for the search.
+pub(crate) const UNCHOSEN_OBSTACLES: [&str; 2] = [DURATION_TOO_SHORT, DEFAULT_LENGTH_TOO_SHORT];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -36,6 +39,7 @@ struct Definition {
 }
 
 /// One fault. It starts as late as possible within the previous one, which Kafka must have had time to notice.
+/// It is left out if no node has its role.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Step {
@@ -44,6 +48,10 @@ struct Step {
     /// `fuzz.length.max` is the default and the maximum. A step with its own length also ends within the previous one, if there is room.
     #[serde(rename = "for")]
     length: Option<NonZeroDuration>,
+    /// The sequence needs a controller during this cut. If the cut would take the majority of the voters, it only
+    /// stalls the links between its brokers and the leader.
+    #[serde(default, rename = "keeps.controller")]
+    keeps_controller: bool,
 }
 
 /// The nodes that a step affects, by their roles at the start of the run.
@@ -98,12 +106,9 @@ impl Generator {
             let mut scenarios: Vec<Scenario> = Vec::new();
             let mut partitions = Vec::new();
             let mut obstacle = aims.is_empty().then(|| "there is no producer".to_owned());
-            for aim in aims.iter().filter(|aim| {
-                steps
-                    .iter()
-                    .all(|it| !aim.brokers(it.role, &spec).is_empty())
-            }) {
+            for aim in &aims {
                 match self.faults_of(&steps, aim, &target) {
+                    Ok(faults) if faults.is_empty() && !steps.is_empty() => {}
                     Ok(faults) => {
                         let same = scenarios.iter().position(|it| it.file().faults == faults);
                         partitions.push((same.unwrap_or(scenarios.len()), aim.partitions(&spec)));
@@ -116,7 +121,10 @@ impl Generator {
                             scenarios.push(self.base.with_file(file)?);
                         }
                     }
-                    Err(reason) => obstacle = Some(reason),
+                    Err(reason) if obstacle.is_none() || UNCHOSEN_OBSTACLES.contains(&&*reason) => {
+                        obstacle = Some(reason)
+                    }
+                    Err(_) => {}
                 }
             }
             if scenarios.is_empty() {
@@ -140,43 +148,62 @@ impl Generator {
         target: &Target<'_>,
     ) -> Result<Vec<Fault>, String> {
         let (spec, window) = (target.spec, self.template.duration.0);
-        let settings = &spec.replication;
-        let detection_time =
-            (settings.session_timeout(&spec.profile)).min(settings.replica_lag_time_max * 2);
         let longest = SimDuration::from_millis(target.length_max_ms);
         let mut at = first_step(aim.producer, spec);
         let (mut faults, mut count) = (Vec::<Fault>::new(), 0);
         for step in steps {
-            let length = step.length.map_or(longest, |it| it.0.min(longest));
-            if let Some(end) = faults.last().and_then(Fault::end) {
-                let latest = step.length.map_or(end, |_| end - length - detection_time);
-                at = (window.min(latest) - MARGIN).max(at + detection_time + MARGIN);
+            let ids = aim.brokers(step.role, spec);
+            if ids.is_empty() {
+                continue;
             }
-            let fault = aim.fault(step, at, length.into(), spec);
+            let length = step.length.map_or(longest, |it| it.0.min(longest));
+            if let Some((kind, end)) = faults.last().and_then(|it| Some((it.kind, it.end()?))) {
+                let latest =
+                    (step.length).map_or(end, |_| end - length - detection_time(step.kind, spec));
+                at = (window.min(latest) - MARGIN).max(at + detection_time(kind, spec) + MARGIN);
+            }
             // A random fault stops only one broker, and a rolling restart is a series of shutdowns.
-            count += fault.brokers.len().max(1);
-            let single = match step.kind {
-                FaultKind::RollingRestart => FaultKind::Shutdown,
-                kind => kind,
+            let added = aim.faults(step, &ids, at, length.into(), spec);
+            let (kind, single) = match added[0].kind {
+                kind @ FaultKind::RollingRestart => (kind, FaultKind::Shutdown),
+                kind => (kind, kind),
             };
-            if !self
-                .kinds()
-                .iter()
-                .any(|it| [step.kind, single].contains(it))
-            {
+            count += if kind.accepts("from") { 1 } else { ids.len() };
+            if !self.kinds().iter().any(|it| [kind, single].contains(it)) {
                 return Err(format!("fuzz.kinds lacks {}", single.name()));
             } else if self.limits.faults_max.is_some_and(|it| count > it) {
                 return Err("fuzz.faults.max is too low".into());
             } else if faults.iter().any(|it| it.end() <= Some(at)) {
-                return Err("fuzz.length.max is too short".into());
-            } else if !target.allows(&fault, &faults) {
+                let chosen = self
+                    .limits
+                    .length_max
+                    .map(|_| "fuzz.length.max is too short");
+                return Err(chosen.unwrap_or(DEFAULT_LENGTH_TOO_SHORT).into());
+            } else if !added.iter().all(|it| target.allows(it, &faults)) {
                 return Err("your settings cannot survive it; --strict tries it".into());
             } else if at >= window {
-                return Err(TOO_SHORT.into());
+                return Err(DURATION_TOO_SHORT.into());
             }
-            faults.push(fault);
+            faults.extend(added);
         }
         Ok(faults)
+    }
+}
+
+/// Returns how long Kafka can need to remove the brokers of a fault from the ISR.
+fn detection_time(kind: FaultKind, spec: &ClusterSpec) -> SimDuration {
+    let settings = &spec.replication;
+    if kind == FaultKind::LinkStall {
+        // Heartbeats continue, so only the leader notices. It checks twice in each lag time.
+        return settings.replica_lag_time_max * 3 / 2;
+    }
+    let by_session =
+        (settings.session_timeout(&spec.profile)).min(settings.replica_lag_time_max * 2);
+    if spec.quorum.voters.is_empty() {
+        by_session
+    } else {
+        // The fault can take the active voter, and the first vote can be split.
+        by_session + settings.quorum_fetch_timeout + settings.quorum_election_timeout * 2
     }
 }
 
@@ -286,15 +313,16 @@ impl Aim<'_> {
         }
     }
 
-    fn fault(
+    /// Returns the faults of a step that affects the brokers `ids`; at least one.
+    fn faults(
         &self,
         step: &Step,
+        ids: &[i32],
         at: SimDuration,
         length: NonZeroDuration,
         spec: &ClusterSpec,
-    ) -> Fault {
-        let (kind, ids) = (step.kind, self.brokers(step.role, spec));
-        let mut fault = Fault {
+    ) -> Vec<Fault> {
+        let of_kind = |kind: FaultKind| Fault {
             name: kind.name(),
             kind,
             at: Duration::from_millis(at.as_millis()),
@@ -302,15 +330,31 @@ impl Aim<'_> {
             restart_after: kind.accepts("restart.after").then_some(length),
             ..Fault::default()
         };
-        if kind.accepts("from") {
+        let is_spared =
+            |_, node: &spec::Node| !ids.iter().any(|&id| *node == spec::Node::Broker(id));
+        let quorum = &spec.quorum;
+        if step.keeps_controller && !quorum.voters.is_empty() && !quorum.has_majority(is_spared) {
+            let stall = |&id| Fault {
+                name: format!("link-stall-{id}"),
+                client_broker: Some(id),
+                broker: Some(BrokerRef::Id(self.replicas[0])),
+                ..of_kind(FaultKind::LinkStall)
+            };
+            return ids.iter().map(stall).collect();
+        }
+        let (mut fault, ids) = (of_kind(step.kind), ids.iter().copied());
+        if step.kind.accepts("from") {
             let producer = Node::Client(self.producer.name.clone());
             let producer = (step.role == Role::LeaderAndProducer).then_some(producer);
-            fault.from = ids.into_iter().map(Node::Broker).chain(producer).collect();
-        } else if let [id] = ids[..] {
+            fault.from = ids.map(Node::Broker).chain(producer).collect();
+        } else if step.role == Role::Rack {
+            // Only a fault that names the rack also stops its dedicated voters.
+            fault.rack = self.rack.cloned();
+        } else if let Ok(id) = ids.clone().exactly_one() {
             fault.broker = Some(BrokerRef::Id(id));
         } else {
-            fault.brokers = ids.into_iter().map(ListedBroker::Id).collect();
+            fault.brokers = ids.map(ListedBroker::Id).collect();
         }
-        fault
+        vec![fault]
     }
 }
