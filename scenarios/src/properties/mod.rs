@@ -83,7 +83,10 @@ pub(crate) fn concerns_replication(name: &str) -> bool {
 
 /// Whether a value equals a default in the format of `fixed_settings.txt`.
 fn is_default(default: &str, value: &str) -> bool {
-    default.split('|').any(|it| it.eq_ignore_ascii_case(value))
+    default.split('|').any(|it| match it.strip_suffix('*') {
+        Some(start) => value.starts_with(start),
+        None => it.eq_ignore_ascii_case(value),
+    })
 }
 
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
@@ -147,6 +150,9 @@ pub(crate) struct Properties {
     protocol_version: Option<(u8, u8)>,
     /// The settings that are unused under every profile, and that could change the result.
     unused: Vec<UnusedSetting>,
+    /// The settings of controllers in the files of other nodes, each with its value. They are unused unless
+    /// another file has the same value.
+    skipped_on_brokers: Vec<(UnusedSetting, String)>,
     /// Notes that hold under every profile.
     file_notes: Vec<String>,
     /// The file that decided `has_zookeeper`.
@@ -233,7 +239,14 @@ impl Properties {
         let controller = self
             .other_controller(profiles)
             .filter(|_| !profiles.iter().any(fits));
-        self.unused.iter().cloned().chain(controller)
+        let is_given = |name, value: &str| {
+            (self.simulated.get(name)).is_some_and(|it| it.value.eq_ignore_ascii_case(value))
+        };
+        let skipped = (self.skipped_on_brokers.iter())
+            .filter(move |(it, value)| !is_given(&it.name, value))
+            .map(|(it, _)| it);
+        let unused = self.unused.iter().chain(skipped);
+        unused.cloned().chain(controller)
     }
 
     /// Reports `metadata.recovery.strategy` if a producer's version has the other default (KIP-1102).
@@ -427,6 +440,10 @@ impl Properties {
                 self.add_unknown(&entry.name, &place);
                 continue;
             }
+            if self.skip_on_broker(entry, &last, &place) {
+                used += 1;
+                continue;
+            }
             let (mut owners, name) = match split_client(&entry.name) {
                 Some((client, name)) if !is_setting(&entry.name) => (vec![client], name),
                 // `[settings]` also has a setting of share consumers.
@@ -552,7 +569,7 @@ impl Properties {
                 shown.unwrap_or("not set")
             );
             self.unused.push(UnusedSetting::new(name, place, &reason));
-        } else if default == fixed_default("producer", RECOVERY) {
+        } else if default.is_some() && name.ends_with(RECOVERY) {
             self.recovery = Some((value.eq_ignore_ascii_case("rebootstrap"), place.to_owned()));
         }
         usize::from(default.is_some())

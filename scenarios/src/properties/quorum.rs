@@ -2,17 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
 use super::java::Entry;
 use super::yaml::Pool;
-use super::{Properties, Setting, layers_for};
-use crate::file::{Node, ScenarioFile, VOTERS_MAX};
+use super::{Properties, Setting, UnusedSetting, layers_for};
+use crate::file::{Node, ScenarioFile, Settings, VOTERS_MAX};
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
+
+/// With KRaft, the controllers' values of these decide about fencing and elections (`ControllerServer`, `QuorumConfig` in Kafka 4.3).
+const CONTROLLER_SETTINGS: [&str; 6] = [
+    "auto.leader.rebalance.enable",
+    "broker.session.timeout.ms",
+    "controller.quorum.election.timeout.ms",
+    "controller.quorum.fetch.timeout.ms",
+    "leader.imbalance.check.interval.seconds",
+    "unclean.leader.election.enable",
+];
+
+const ONLY_A_BROKER: &str = "the controllers' value decides, and this node is only a broker; add their file with the same value";
 
 pub(crate) const UNPLACED: &str = "the files do not say which of the scenario's nodes are voters; \
     name them, as in controller.voters = [1, 2, 3]";
@@ -100,6 +113,25 @@ impl Controllers {
 }
 
 impl Properties {
+    /// Skips a setting of controllers in the file of a node that is only a broker. Returns whether it did.
+    pub(super) fn skip_on_broker(
+        &mut self,
+        Entry { name, value, .. }: &Entry,
+        entries: &BTreeMap<&str, &Entry>,
+        place: &str,
+    ) -> bool {
+        let is_only_broker = entries.get(ROLES).is_some_and(|it| it.value == "broker");
+        if !is_only_broker || !CONTROLLER_SETTINGS.contains(&name.as_str()) {
+            return false;
+        }
+        let defaults = Settings::of(&Profile::latest(None, None).defaults).to_properties();
+        if !(defaults.get(name.as_str())).is_some_and(|it| it.eq_ignore_ascii_case(value)) {
+            let unused = UnusedSetting::new(name, place, ONLY_A_BROKER);
+            self.skipped_on_brokers.push((unused, value.clone()));
+        }
+        true
+    }
+
     /// Adds the voters of all files that were read. A scenario's own voters stay, because the files
     /// lack their racks.
     pub(crate) fn place_voters(&mut self, scenario: &ScenarioFile, brokers: &[BrokerSpec]) {

@@ -360,6 +360,15 @@ fn a_file_for_other_topics_says_so() {
 }
 
 #[test]
+fn only_a_message_format_without_leader_epochs_is_reported() {
+    for (version, expected) in [("0.10.2", 1), ("0.11.0", 0), ("2.8-IV1", 0)] {
+        let text = format!("log.message.format.version={version}");
+        let unused = with_text(SCENARIO, &text).unused_settings(&[]);
+        assert_eq!(unused.len(), expected, "{version}");
+    }
+}
+
+#[test]
 fn the_default_recovery_strategy_depends_on_the_version() {
     for (version, expected) in [("3.9", [0, 1]), ("4.0", [1, 0])] {
         let scenario = format!("compare = 'kafka-{version}'\n{SCENARIO}");
