@@ -194,6 +194,7 @@ pub(crate) fn assert_is_documented(group: &str) {
 fn the_summary_has_the_tally_of_every_table() {
     let summary = read(&in_repository("docs/findings/validation.md")).unwrap();
     let groups = [
+        "twenty",
         "new",
         "faults",
         "outcomes",
