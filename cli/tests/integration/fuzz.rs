@@ -145,6 +145,7 @@ fn every_search_finds_the_loss_of_the_only_copy() {
     for seed in (1..20_000).step_by(1_000) {
         lab.run_line(&format!("{search} --seed {seed}"))
             .code(1)
+            .out_has("What allows it: min.insync.replicas=1.")
             .out_has("then destroy the leader's disk violates committed-is-kept");
     }
     lab.run_line(&format!("{search} --set min.insync.replicas=2"))

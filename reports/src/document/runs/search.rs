@@ -178,6 +178,12 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     if !check.explanation().is_empty() {
         details.push(format!("Why it fails: {}", check.explanation()));
     }
+    let violations = totals.iter().filter_map(|it| it.check.violation.as_ref());
+    let settings = violations.filter_map(|it| it.allowed_by.as_deref());
+    let settings = human::listed(settings.unique());
+    if !settings.is_empty() {
+        details.push(format!("What allows it: {settings}."));
+    }
     let mut examples = results.search.iter().flat_map(|it| &it.examples);
     let example = examples.find(|it| it.finding == *finding);
     details.extend(example.map(|it| match it.files.first() {
