@@ -188,6 +188,7 @@ impl Observer for Tracer<'_> {
                     ..
                 }
                 | Evidence::FinalLog { .. }
+                | Evidence::UncleanIsr(_)
                 | Evidence::IntactReplica { .. }
                 | Evidence::StatusChanged { .. },
             ) => {}

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{Cause, Evaluation, PartitionIndex, Span};
+use super::{Cause, Evaluation, LeaderChange, PartitionIndex, Span};
 use crate::properties::Property;
 use crate::protocol::client::Shortage;
 pub use crate::protocol::node::Removal;
@@ -221,6 +221,9 @@ pub enum Evidence {
         /// The reassigned partition.
         partition: PartitionIndex,
     },
+    /// A cancelled reassignment left only a replica in the ISR that was not eligible. That is as good as
+    /// an unclean election of it, although its broker cannot lead yet.
+    UncleanIsr(LeaderChange),
     /// While one `exists`, the controller must elect a replica that has all committed records, so the partition
     /// must survive lost disks. Precedes the election in the same change.
     IntactReplica {

@@ -81,6 +81,7 @@ impl HistoryChecker {
             Evidence::ReassignedBelowMinIsr { partition } => {
                 self.replicas(partition).begin_shortage()
             }
+            Evidence::UncleanIsr(it) => self.replicas(it.partition).elect(now, it),
             Evidence::IntactReplica { partition, exists } => {
                 self.replicas(partition).has_intact = exists;
             }

@@ -8,8 +8,8 @@ use super::removal::Progress;
 use super::{Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
-    Allowance, Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    LeaderChange, Observer, ReplicaSample, Sample, Status,
+    Allowance, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
+    IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Status,
 };
 use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
@@ -163,9 +163,10 @@ impl Monitor {
         let is_recovering = state.recovery == LeaderRecovery::Recovering;
         let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
         let mut unclean = is_recovering && elected.is_some_and(is_new);
-        record.has_unclean_isr |= author == IsrAuthor::REASSIGNMENT
+        let replaces_isr = author == IsrAuthor::REASSIGNMENT
             && !isr.is_empty()
             && isr.intersection(old_isr.union(record.elr)).is_empty();
+        record.has_unclean_isr |= replaces_isr;
         unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
         let defect = self.suspect_change(partition, state, elected, unclean, out);
         let record = &mut self.partitions[partition];
@@ -205,22 +206,31 @@ impl Monitor {
             self.suspects[partition].intact = ReplicaSet::EMPTY;
         }
         self.update_intact(partition, isr, out);
+        let [from, to] = [old_leader, leader]
+            .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
+        let election = LeaderChange {
+            partition,
+            from,
+            to,
+            leader_epoch: state.leader_epoch,
+            partition_epoch: state.partition_epoch,
+            unclean,
+            by: Some(by),
+            allowed_by,
+            defect,
+        };
         if leader != old_leader {
             self.stats.leader_changes += 1;
-            let [from, to] = [old_leader, leader]
-                .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
-            let election = LeaderChange {
-                partition,
-                from,
-                to,
-                leader_epoch: state.leader_epoch,
-                partition_epoch: state.partition_epoch,
-                unclean,
-                by: Some(by),
-                allowed_by,
-                defect,
-            };
             self.publish(Change::Election(election), out);
+        }
+        if replaces_isr && leader.is_none() {
+            let member = isr.iter().next();
+            out.emit(Evidence::UncleanIsr(LeaderChange {
+                to: member.map(|slot| self.id_of(config, partition, slot).broker),
+                unclean: true,
+                allowed_by: allowance,
+                ..election
+            }));
         }
         if elr != old_elr {
             let [old_elr, new_elr] =
