@@ -53,9 +53,9 @@ impl Scenario {
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
         unused.retain(|it| it.reason != UNPLACED || self.file().voters.is_empty());
-        // The owner of an ambiguous setting does not matter if the clients already have its value.
+        // The owner of a setting does not matter if the other possible owner already has its value.
         unused.retain(|it| {
-            let layers = self.input.properties.client_layers(it, self.file());
+            let layers = self.input.properties.other_owner_layers(it, self.file());
             layers.is_none_or(|layers| !self.runs_like(self.layers_with(layers)))
         });
         for cell in self.sample_cells(axes) {

@@ -239,6 +239,11 @@ fn a_setting_of_controllers_counts_only_in_their_file() {
         controller.quorum.fetch.timeout.ms=2000\ncontroller.quorum.election.timeout.ms=1000";
     lab.write("broker", defaults);
     run_in(&lab, strict).code(0);
+    let unclean =
+        "replay unclean-election --profile kafka-4.4 --no-files --strict --properties broker";
+    run_in(&lab, unclean)
+        .code(3)
+        .out_has("this node is only a broker");
 
     // The scenario allows an outage of 15 s.
     let slow = "broker.session.timeout.ms=20000";

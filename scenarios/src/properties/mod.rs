@@ -150,8 +150,7 @@ pub(crate) struct Properties {
     protocol_version: Option<(u8, u8)>,
     /// The settings that are unused under every profile, and that could change the result.
     unused: Vec<UnusedSetting>,
-    /// The settings of controllers in the files of other nodes, each with its value. They are unused unless
-    /// another file has the same value.
+    /// The settings of controllers in the files of other nodes, each with its value.
     skipped_on_brokers: Vec<(UnusedSetting, String)>,
     /// Notes that hold under every profile.
     file_notes: Vec<String>,
@@ -160,8 +159,8 @@ pub(crate) struct Properties {
     controllers: quorum::Controllers,
     /// Whether the producer's settings have a name that only librdkafka has.
     has_librdkafka: bool,
-    /// Whether a producer's `metadata.recovery.strategy` is `rebootstrap`, and its `FILE:LINE`.
-    recovery: Option<(bool, String)>,
+    /// For each client's `metadata.recovery.strategy`: whether it is `rebootstrap`, and its `FILE:LINE`.
+    recoveries: Vec<(bool, String)>,
 }
 
 impl Properties {
@@ -172,8 +171,9 @@ impl Properties {
             .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
     }
 
-    /// Returns the overrides that would also give an ambiguous setting to the clients; `None` for any other.
-    pub(crate) fn client_layers(
+    /// Returns the overrides that would give a setting to its other possible owner: the clients, or the
+    /// controllers. `None` if its owner is not the reason why it is unused.
+    pub(crate) fn other_owner_layers(
         &self,
         unused: &UnusedSetting,
         scenario: &ScenarioFile,
@@ -183,6 +183,9 @@ impl Properties {
             place,
             reason,
         } = unused;
+        if let Some((_, value)) = self.skipped_on_brokers.iter().find(|it| it.0 == *unused) {
+            return Some(layers_for(name, value, place, scenario));
+        }
         let setting = self
             .simulated
             .get(name)
@@ -239,28 +242,26 @@ impl Properties {
         let controller = self
             .other_controller(profiles)
             .filter(|_| !profiles.iter().any(fits));
-        let is_given = |name, value: &str| {
-            (self.simulated.get(name)).is_some_and(|it| it.value.eq_ignore_ascii_case(value))
-        };
-        let skipped = (self.skipped_on_brokers.iter())
-            .filter(move |(it, value)| !is_given(&it.name, value))
-            .map(|(it, _)| it);
+        let skipped = self.skipped_on_brokers.iter().map(|(it, _)| it);
         let unused = self.unused.iter().chain(skipped);
         unused.cloned().chain(controller)
     }
 
-    /// Reports `metadata.recovery.strategy` if a producer's version has the other default (KIP-1102).
+    /// Reports `metadata.recovery.strategy` if a client's version has the other default (KIP-1102).
     pub(crate) fn other_recovery(
         &self,
         specs: impl Iterator<Item = ClusterSpec>,
     ) -> Option<UnusedSetting> {
-        let (rebootstraps, place) = self.recovery.as_ref()?;
+        if self.recoveries.is_empty() {
+            return None;
+        }
         let reason = "it is not simulated, and differs from its default (rebootstrap; none before client 4.0)";
         specs
             .flat_map(|spec| spec.producers)
             .map(|producer| producer.settings.rules)
-            .any(|rules| (rules.rebootstrap || rules.is_librdkafka) != *rebootstraps)
-            .then(|| UnusedSetting::new(RECOVERY, place, reason))
+            .map(|rules| rules.rebootstrap || rules.is_librdkafka)
+            .find_map(|default| self.recoveries.iter().find(|it| it.0 != default))
+            .map(|(_, place)| UnusedSetting::new(RECOVERY, place, reason))
     }
 
     /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
@@ -570,7 +571,8 @@ impl Properties {
             );
             self.unused.push(UnusedSetting::new(name, place, &reason));
         } else if default.is_some() && name.ends_with(RECOVERY) {
-            self.recovery = Some((value.eq_ignore_ascii_case("rebootstrap"), place.to_owned()));
+            let rebootstraps = value.eq_ignore_ascii_case("rebootstrap");
+            self.recoveries.push((rebootstraps, place.to_owned()));
         }
         usize::from(default.is_some())
     }

@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
 use super::java::Entry;
 use super::yaml::Pool;
 use super::{Properties, Setting, UnusedSetting, layers_for};
-use crate::file::{Node, ScenarioFile, Settings, VOTERS_MAX};
+use crate::file::{Node, ScenarioFile, VOTERS_MAX};
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
@@ -124,11 +123,8 @@ impl Properties {
         if !is_only_broker || !CONTROLLER_SETTINGS.contains(&name.as_str()) {
             return false;
         }
-        let defaults = Settings::of(&Profile::latest(None, None).defaults).to_properties();
-        if !(defaults.get(name.as_str())).is_some_and(|it| it.eq_ignore_ascii_case(value)) {
-            let unused = UnusedSetting::new(name, place, ONLY_A_BROKER);
-            self.skipped_on_brokers.push((unused, value.clone()));
-        }
+        let unused = UnusedSetting::new(name, place, ONLY_A_BROKER);
+        self.skipped_on_brokers.push((unused, value.to_lowercase()));
         true
     }
 

@@ -378,4 +378,11 @@ fn the_default_recovery_strategy_depends_on_the_version() {
         });
         assert_eq!(counts, expected, "{version}");
     }
+    // One client's default does not hide another's value.
+    let files = [
+        "acks=all\nmetadata.recovery.strategy=none",
+        "group.id=g\nmetadata.recovery.strategy=rebootstrap",
+    ];
+    let unused = check(&files, "producer.p", "acks=all");
+    assert_eq!(unused, ["metadata.recovery.strategy"]);
 }
