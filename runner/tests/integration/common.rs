@@ -157,8 +157,9 @@ pub(crate) fn busy_cluster_with_mild_faults() -> impl Strategy<Value = Case> {
         &unsafe_base(&[Pause, LinkStall, LinkDelay, Election]),
         &keys,
     );
-    // Metadata that is applied a few milliseconds late is enough for this known defect.
-    let fix = |case: Case| case.edit(|file| file.fixed = vec![Defect::ForgottenProposal]);
+    // Late metadata is enough for the first of these known defects, and two quick elections for the second.
+    let fixed = [Defect::ForgottenProposal, Defect::Kafka6361];
+    let fix = move |case: Case| case.edit(|file| file.fixed = fixed.to_vec());
     busy(&base, select(Vec::from_iter(profiles))).prop_map(fix)
 }
 

@@ -91,6 +91,8 @@ fn failures() -> impl Strategy<Value = Case> {
         case.edit(|file| {
             // These defects keep a follower out of the ISR permanently.
             file.fixed = vec![Defect::Kafka3410, Defect::Kafka2729];
+            // A producer before 4.2 never gets a batch of the default size below a lower limit (KAFKA-8350).
+            file.topics[0].max_message_bytes = None;
             for producer in &mut file.producers {
                 producer.settings.set("acks", Acks::All);
                 // Small requests can pile up for longer than the rest of the run.
