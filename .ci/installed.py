@@ -24,7 +24,7 @@ COMMANDS = [
     ("replay kafka-4485", 0, "report.html"),
     ("sweep broker-killed --seeds 2", 0, "report.html"),
     ("trace kafka-4485 --around isr-shrink", 0, "isr-shrink"),
-    ("fuzz broker-killed --seeds 2 --no-shrink", 0, "report.html"),
+    ("fuzz broker-killed --profile kafka-4.4 --seeds 2 --no-shrink", 0, "report.html"),
     ("shrink removed-replica-elected --out small.toml", 0, "small.toml"),
     ("validate small.toml", 0, "small.toml"),
     ("replay small.toml", 1, "lost"),
