@@ -118,6 +118,8 @@ impl Producer {
         let connection = &mut self.connections[broker];
         let timeout = self.settings.connect_timeout(connection.attempts);
         connection.state = State::Connecting;
+        // The event for the end of the backoff may still be due. It is not the timeout.
+        connection.deadline = Deadline::NONE;
         connection.retry_at = effects.now();
         connection.attempts = connection.attempts.saturating_add(1);
         self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
