@@ -37,16 +37,21 @@
   }
 
   const tip = Object.assign(document.createElement("div"), { className: "tip", role: "tooltip" });
+  let shownAtScrollY;
 
   function showValues(event) {
     tip.textContent = event.target.dataset?.hover ? valuesAt(event) : "";
     if (!tip.textContent) return tip.remove();
     document.body.append(tip);
+    shownAtScrollY = scrollY;
     // It is above the pointer, where a finger does not hide it.
     const leftMax = document.documentElement.clientWidth - tip.offsetWidth;
     tip.style.left = `${Math.min(event.clientX + 12, leftMax)}px`;
     tip.style.top = `${Math.max(0, event.clientY - tip.offsetHeight - 12)}px`;
   }
   for (const type of ["pointermove", "pointerdown"]) addEventListener(type, showValues);
-  addEventListener("scroll", () => tip.remove());
+  // A scroll event arrives with the next frame, so it can be about a scroll before the tip was shown.
+  addEventListener("scroll", () => {
+    if (scrollY !== shownAtScrollY) tip.remove();
+  });
 }

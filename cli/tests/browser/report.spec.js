@@ -94,6 +94,9 @@ test("a figure shows the values under the pointer, and has a link", async ({ rep
     });
     await image.hover({ position });
     await expect(page.getByRole("tooltip")).toContainText("broker 1, leader: 0 to");
+    // The event of an earlier scroll can arrive late.
+    await page.evaluate(() => dispatchEvent(new Event("scroll")));
+    await expect(page.getByRole("tooltip")).toBeVisible();
     await page.locator("h1").hover();
     await expect(page.getByRole("tooltip")).toBeHidden();
     await expect(page.getByRole("link", { name: "timeline.svg" })).toBeVisible();
