@@ -20,7 +20,7 @@ use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::generate::{Sequence, UNCHOSEN_OBSTACLES};
+use super::generate::Sequence;
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
@@ -397,10 +397,11 @@ impl Campaign {
             let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
             let findings = Vec::from_iter(findings.sorted().dedup());
             let gap = (sequence.partitions.iter()).find_map(|(run, it)| runs[*run].gap(it));
-            let too_short =
-                (sequence.obstacle.as_ref()).filter(|it| UNCHOSEN_OBSTACLES.contains(&it.as_str()));
+            let too_short = (sequence.obstacle.as_ref())
+                .filter(|it| it.is_inconclusive())
+                .map(ToString::to_string);
             // A sequence that violates a property has its answer.
-            let inconclusive = gap.as_ref().filter(|_| findings.is_empty());
+            let inconclusive = gap.clone().filter(|_| findings.is_empty());
             if let Some(reason) = too_short.or(inconclusive) {
                 let check = Check::not_tested(
                     CheckKind::Premise,
@@ -414,7 +415,7 @@ impl Campaign {
                 profile: plan.profile(cell).name().to_owned(),
                 runs: runs.len() as u64,
                 findings,
-                gap: sequence.obstacle.or(gap),
+                gap: sequence.obstacle.map(|it| it.to_string()).or(gap),
             });
             for run in runs {
                 self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));

@@ -19,11 +19,34 @@ const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 /// A later step keeps this distance from the limits of its start.
 const MARGIN: SimDuration = SimDuration::from_secs(1);
 
-const DURATION_TOO_SHORT: &str = "the duration is too short";
-const DEFAULT_LENGTH_TOO_SHORT: &str = "it needs a longer fuzz.length.max";
+/// Why a search may not use a sequence, or not everywhere.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error("there is no producer")]
+    NoProducer,
+    #[error("the cluster has none")]
+    NoNodes,
+    #[error("fuzz.kinds lacks {}", .0.name())]
+    MissingKind(FaultKind),
+    #[error("fuzz.faults.max is too low")]
+    FaultsMax,
+    #[error("fuzz.length.max is too short")]
+    LengthMax,
+    #[error("your settings cannot survive it; --strict tries it")]
+    Unsafe,
+    #[error("it needs a longer fuzz.length.max")]
+    DefaultLengthMax,
+    #[error("the duration is too short")]
+    Duration,
+}
 
-/// The obstacles that are not a limit that the user chose for the search.
-pub(crate) const UNCHOSEN_OBSTACLES: [&str; 2] = [DURATION_TOO_SHORT, DEFAULT_LENGTH_TOO_SHORT];
+impl Obstacle {
+    /// Whether it leaves a question open. The other obstacles follow from the cluster, or from a
+    /// limit that the user chose for the search.
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        matches!(self, Obstacle::DefaultLengthMax | Obstacle::Duration)
+    }
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -82,8 +105,7 @@ pub(crate) struct Sequence {
     pub scenarios: Vec<Scenario>,
     /// For each aim, the index of its scenario, and the partitions of which one must get a record during the first step.
     pub partitions: Vec<(usize, Vec<PartitionIndex>)>,
-    /// Why the search may not use it, or not everywhere.
-    pub obstacle: Option<String>,
+    pub obstacle: Option<Obstacle>,
 }
 
 impl Generator {
@@ -105,7 +127,7 @@ impl Generator {
         for Definition { name, steps } in list.sequence {
             let mut scenarios: Vec<Scenario> = Vec::new();
             let mut partitions = Vec::new();
-            let mut obstacle = aims.is_empty().then(|| "there is no producer".to_owned());
+            let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
             for aim in &aims {
                 match self.faults_of(&steps, aim, &target) {
                     Ok(faults) if faults.is_empty() && !steps.is_empty() => {}
@@ -121,14 +143,14 @@ impl Generator {
                             scenarios.push(self.base.with_file(file)?);
                         }
                     }
-                    Err(reason) if obstacle.is_none() || UNCHOSEN_OBSTACLES.contains(&&*reason) => {
+                    Err(reason) if obstacle.is_none() || reason.is_inconclusive() => {
                         obstacle = Some(reason)
                     }
                     Err(_) => {}
                 }
             }
             if scenarios.is_empty() {
-                obstacle.get_or_insert_with(|| "the cluster has none".to_owned());
+                obstacle.get_or_insert(Obstacle::NoNodes);
             }
             sequences.push(Sequence {
                 name,
@@ -146,7 +168,7 @@ impl Generator {
         steps: &[Step],
         aim: &Aim<'_>,
         target: &Target<'_>,
-    ) -> Result<Vec<Fault>, String> {
+    ) -> Result<Vec<Fault>, Obstacle> {
         let (spec, window) = (target.spec, self.template.duration.0);
         let longest = SimDuration::from_millis(target.length_max_ms);
         let mut at = first_step(aim.producer, spec);
@@ -170,19 +192,16 @@ impl Generator {
             };
             count += if kind.accepts("from") { 1 } else { ids.len() };
             if !self.kinds().iter().any(|it| [kind, single].contains(it)) {
-                return Err(format!("fuzz.kinds lacks {}", single.name()));
+                return Err(Obstacle::MissingKind(single));
             } else if self.limits.faults_max.is_some_and(|it| count > it) {
-                return Err("fuzz.faults.max is too low".into());
+                return Err(Obstacle::FaultsMax);
             } else if faults.iter().any(|it| it.end() <= Some(at)) {
-                let chosen = self
-                    .limits
-                    .length_max
-                    .map(|_| "fuzz.length.max is too short");
-                return Err(chosen.unwrap_or(DEFAULT_LENGTH_TOO_SHORT).into());
+                let chosen = self.limits.length_max.map(|_| Obstacle::LengthMax);
+                return Err(chosen.unwrap_or(Obstacle::DefaultLengthMax));
             } else if !added.iter().all(|it| target.allows(it, &faults)) {
-                return Err("your settings cannot survive it; --strict tries it".into());
+                return Err(Obstacle::Unsafe);
             } else if at >= window {
-                return Err(DURATION_TOO_SHORT.into());
+                return Err(Obstacle::Duration);
             }
             faults.extend(added);
         }

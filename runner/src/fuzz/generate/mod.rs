@@ -5,7 +5,7 @@ mod cluster;
 mod fault;
 mod random;
 
-pub(crate) use classic::{Sequence, UNCHOSEN_OBSTACLES};
+pub(crate) use classic::Sequence;
 use fault::{Target, weight};
 use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
