@@ -61,7 +61,7 @@ impl Scenario {
         for cell in self.sample_cells(axes) {
             let profiles = cell.selected().iter();
             let specs = profiles.filter_map(|it| cell.cluster_spec(it).ok());
-            unused.extend(self.input.properties.other_recovery(specs));
+            unused.extend(self.input.properties.other_defaults(specs));
             // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
             let is_spelt_out = |name: &str| {
                 cell.blueprint.properties.iter().any(|it| it == name) && cell.has_default(name)

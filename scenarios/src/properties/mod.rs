@@ -8,6 +8,7 @@ mod java;
 mod librdkafka;
 mod mirror;
 mod quorum;
+mod versioned;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,7 @@ use itertools::Itertools;
 use java::Entry;
 use mirror::Reader;
 pub(crate) use quorum::UNPLACED;
+use versioned::VersionedSetting;
 pub(crate) use yaml::looks_like_yaml;
 
 use crate::diagnostic::LoadError;
@@ -61,8 +63,7 @@ const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "r
 const ENV_FILE_HELP: &str =
     "`env_file` is not read; pass the output of `docker compose config` instead";
 
-const RECOVERY: &str = "metadata.recovery.strategy";
-
+const DIFFERS: &str = "it is not simulated, and differs from its default";
 const MISSPELT: &str = "its name is misspelt";
 const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
 
@@ -159,8 +160,7 @@ pub(crate) struct Properties {
     controllers: quorum::Controllers,
     /// Whether the producer's settings have a name that only librdkafka has.
     has_librdkafka: bool,
-    /// For each client's `metadata.recovery.strategy`: whether it is `rebootstrap`, and its `FILE:LINE`.
-    recoveries: Vec<(bool, String)>,
+    versioned: Vec<VersionedSetting>,
 }
 
 impl Properties {
@@ -247,21 +247,17 @@ impl Properties {
         unused.cloned().chain(controller)
     }
 
-    /// Reports `metadata.recovery.strategy` if a client's version has the other default (KIP-1102).
-    pub(crate) fn other_recovery(
+    /// Reports the settings that differ from their default in the version of one of the `specs`.
+    pub(crate) fn other_defaults(
         &self,
         specs: impl Iterator<Item = ClusterSpec>,
-    ) -> Option<UnusedSetting> {
-        if self.recoveries.is_empty() {
-            return None;
+    ) -> Vec<UnusedSetting> {
+        if self.versioned.is_empty() {
+            return Vec::new();
         }
-        let reason = "it is not simulated, and differs from its default (rebootstrap; none before client 4.0)";
         specs
-            .flat_map(|spec| spec.producers)
-            .map(|producer| producer.settings.rules)
-            .map(|rules| rules.rebootstrap || rules.is_librdkafka)
-            .find_map(|default| self.recoveries.iter().find(|it| it.0 != default))
-            .map(|(_, place)| UnusedSetting::new(RECOVERY, place, reason))
+            .flat_map(|spec| (self.versioned.iter()).filter_map(move |it| it.unused_in(&spec)))
+            .collect()
     }
 
     /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
@@ -563,16 +559,12 @@ impl Properties {
         default: Option<&str>,
         place: &str,
     ) -> usize {
-        if let Some(default) = default.filter(|it| !is_default(it, value)) {
+        if let Some(setting) = default.and_then(|_| VersionedSetting::new(name, value, place)) {
+            self.versioned.push(setting);
+        } else if let Some(default) = default.filter(|it| !is_default(it, value)) {
             let shown = default.split('|').next().filter(|it| !it.is_empty());
-            let reason = format!(
-                "it is not simulated, and differs from its default ({})",
-                shown.unwrap_or("not set")
-            );
+            let reason = format!("{DIFFERS} ({})", shown.unwrap_or("not set"));
             self.unused.push(UnusedSetting::new(name, place, &reason));
-        } else if default.is_some() && name.ends_with(RECOVERY) {
-            let rebootstraps = value.eq_ignore_ascii_case("rebootstrap");
-            self.recoveries.push((rebootstraps, place.to_owned()));
         }
         usize::from(default.is_some())
     }

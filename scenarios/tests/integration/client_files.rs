@@ -360,11 +360,20 @@ fn a_file_for_other_topics_says_so() {
 }
 
 #[test]
-fn only_a_message_format_without_leader_epochs_is_reported() {
-    for (version, expected) in [("0.10.2", 1), ("0.11.0", 0), ("2.8-IV1", 0)] {
-        let text = format!("log.message.format.version={version}");
-        let unused = with_text(SCENARIO, &text).unused_settings(&[]);
-        assert_eq!(unused.len(), expected, "{version}");
+fn the_default_message_format_depends_on_the_version() {
+    for (version, expected) in [
+        ("0.9.0", [0, 1, 1, 1, 1, 1]),
+        ("0.10.2", [1, 0, 0, 1, 1, 1]),
+        ("0.11", [1, 1, 1, 0, 0, 1]),
+        ("2.8", [1, 1, 1, 0, 0, 1]),
+    ] {
+        let scenario = format!("compare = 'kafka-{version}'\n{SCENARIO}");
+        let formats = ["0.9.0", "0.10.0-IV1", "0.10.2", "0.11.0", "2.8-IV1", "new"];
+        let counts = formats.map(|format| {
+            let text = format!("log.message.format.version={format}");
+            with_text(&scenario, &text).unused_settings(&[]).len()
+        });
+        assert_eq!(counts, expected, "{version}");
     }
 }
 
