@@ -54,14 +54,19 @@ impl Scenario {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
         unused.retain(|it| it.reason != UNPLACED || self.file().voters.is_empty());
         // The owner of a setting does not matter if the other possible owner already has its value.
+        let cells = || self.diagonal(axes, |axis| axis.values().len());
         unused.retain(|it| {
             let layers = self.input.properties.other_owner_layers(it, self.file());
-            layers.is_none_or(|layers| !self.runs_like(self.layers_with(layers)))
+            layers.is_none_or(|layers| {
+                cells().any(|cell| !cell.runs_like(cell.layers_with(layers.clone())))
+            })
         });
-        for cell in self.sample_cells(axes) {
+        let specs = cells().flat_map(|cell| {
             let profiles = cell.selected().iter();
-            let specs = profiles.filter_map(|it| cell.cluster_spec(it).ok());
-            unused.extend(self.input.properties.other_defaults(specs));
+            Vec::from_iter(profiles.filter_map(|it| cell.cluster_spec(it).ok()))
+        });
+        unused.extend(self.input.properties.other_defaults(specs));
+        for cell in self.sample_cells(axes) {
             // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
             let is_spelt_out = |name: &str| {
                 cell.blueprint.properties.iter().any(|it| it == name) && cell.has_default(name)
@@ -118,6 +123,15 @@ impl Scenario {
                 2
             }
         };
+        self.diagonal(axes, needed)
+    }
+
+    /// Returns cells that have the first `needed` values of each axis; without axes, the scenario itself.
+    fn diagonal(
+        &self,
+        axes: &[Axis],
+        needed: fn(&Axis) -> usize,
+    ) -> impl Iterator<Item = Scenario> {
         let cells = (0..axes.iter().map(needed).max().unwrap_or(0)).filter_map(|index| {
             let point = axes
                 .iter()

@@ -6,6 +6,7 @@ use itertools::Itertools;
 
 use super::Properties;
 use super::java::Entry;
+use super::versioned::Owner;
 use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile};
 use crate::kafka::{fixed_default, is_connect_setting, is_setting, is_setting_of};
@@ -170,8 +171,8 @@ impl Properties {
                         self.insert(&key, rank, value, schema, &place, scenario)?;
                         used += 1;
                     } else if is_setting_of(client, rest) {
-                        used +=
-                            self.check_default(&key, value, fixed_default(client, rest), &place);
+                        let default = fixed_default(client, rest);
+                        used += self.check_default(Owner::Mirrors, &key, value, default, &place);
                         self.not_simulated.insert(key);
                     } else {
                         continue;
@@ -214,7 +215,7 @@ impl Properties {
             Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
                 self.not_simulated.insert(known.to_owned());
                 let default = fixed_default("connect", known).filter(|_| has_mirror);
-                return self.check_default(known, value, default, place);
+                return self.check_default(Owner::Mirrors, known, value, default, place);
             }
             Some(known) => {
                 let name = with_prefix(name, known);

@@ -21,7 +21,7 @@ use itertools::Itertools;
 use java::Entry;
 use mirror::Reader;
 pub(crate) use quorum::UNPLACED;
-use versioned::VersionedSetting;
+use versioned::{BY_VERSION, Owner, VersionedSetting};
 pub(crate) use yaml::looks_like_yaml;
 
 use crate::diagnostic::LoadError;
@@ -476,7 +476,13 @@ impl Properties {
                     used += 1;
                 } else {
                     let default = self.default_of(owner, name, scenario);
-                    used += self.check_default(name, &entry.value, default, &place);
+                    used += self.check_default(
+                        Owner::named(owner),
+                        name,
+                        &entry.value,
+                        default,
+                        &place,
+                    );
                 }
             }
             if !is_simulated {
@@ -527,7 +533,7 @@ impl Properties {
                     used += 1;
                 } else {
                     self.not_simulated.insert(name.clone());
-                    used += self.check_default(name, value, default, &place);
+                    used += self.check_default(Owner::Brokers, name, value, default, &place);
                     if default.is_none() {
                         self.add_unused(name, &place, "it is not simulated for a single topic");
                     }
@@ -554,13 +560,15 @@ impl Properties {
     /// Returns 1 if it has one, because its file then matters to the result, and else 0.
     fn check_default(
         &mut self,
+        owner: Owner,
         name: &str,
         value: &str,
         default: Option<&str>,
         place: &str,
     ) -> usize {
-        if let Some(setting) = default.and_then(|_| VersionedSetting::new(name, value, place)) {
-            self.versioned.push(setting);
+        if default == Some(BY_VERSION) {
+            self.versioned
+                .push(VersionedSetting::new(owner, name, value, place));
         } else if let Some(default) = default.filter(|it| !is_default(it, value)) {
             let shown = default.split('|').next().filter(|it| !it.is_empty());
             let reason = format!("{DIFFERS} ({})", shown.unwrap_or("not set"));

@@ -1,71 +1,99 @@
 //! Settings that are not simulated, and whose default depends on the version of Kafka.
 
-use isrlab_sim::protocol::profile::FollowerTruncation;
+use isrlab_sim::protocol::client::ClientRules;
+use isrlab_sim::protocol::timestamp::TimestampRules;
 use isrlab_sim::spec::ClusterSpec;
 
 use super::{DIFFERS, UnusedSetting, is_default};
 
-/// The defaults of one setting. Each is in the format of `fixed_settings.txt`.
-#[derive(Debug)]
-struct Defaults {
-    /// The end of the setting's name.
-    name: &'static str,
-    description: &'static str,
-    values: &'static [&'static str],
-    /// Returns the indexes of the `values` that a cluster simulates.
-    simulated: fn(&ClusterSpec) -> Vec<usize>,
+/// Stands for the default of such a setting in `fixed_settings.txt`.
+pub(super) const BY_VERSION: &str = "*";
+
+/// The values of `metadata.recovery.strategy` (KIP-1102).
+const RECOVERY_STRATEGIES: [&str; 2] = ["none", "rebootstrap"];
+
+/// The releases with each message format, written as in `fixed_settings.txt`. Format 1 added
+/// timestamps (KIP-32), and format 2 added leader epochs (KIP-101).
+const MESSAGE_FORMATS: [&str; 3] = ["0.8*|0.9*", "0.10*", "0.11*|1.*|2.*|3.*"];
+
+/// The nodes that read a setting.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Owner {
+    Brokers,
+    Producers,
+    Consumers,
+    /// The clients of all mirrors. They have the same version.
+    Mirrors,
 }
 
-const DEFAULTS: [Defaults; 2] = [
-    // KIP-1102.
-    Defaults {
-        name: "metadata.recovery.strategy",
-        description: "rebootstrap; none before client 4.0",
-        values: &["none", "rebootstrap"],
-        simulated: |spec| {
-            let rules = spec.producers.iter().map(|it| it.settings.rules);
-            Vec::from_iter(rules.map(|it| usize::from(it.rebootstrap || it.is_librdkafka)))
-        },
-    },
-    // Format 1 added timestamps (KIP-32), and format 2 added leader epochs (KIP-101).
-    Defaults {
-        name: "message.format.version",
-        description: "the broker's own version",
-        values: &["0.8*|0.9*", "0.10*", "0.11*|1.*|2.*|3.*"],
-        simulated: |spec| match spec.profile.follower_truncation {
-            FollowerTruncation::ToHighWatermark if spec.profile.timestamp_rules.is_none() => {
-                vec![0]
-            }
-            FollowerTruncation::ToHighWatermark => vec![1],
-            _ => vec![2],
-        },
-    },
-];
+impl Owner {
+    /// Returns the owner of a section of `fixed_settings.txt`, other than a mirror.
+    pub(super) fn named(name: &str) -> Self {
+        match name {
+            "producer" => Owner::Producers,
+            "consumer" => Owner::Consumers,
+            _ => Owner::Brokers,
+        }
+    }
 
-/// One such setting in a user's file.
+    /// Returns the value that each of these nodes has in a cluster.
+    fn simulated(self, spec: &ClusterSpec) -> Vec<&'static str> {
+        // The clients of mirrors come last.
+        let (producers, consumers) = match spec.lag.mirrors.first() {
+            Some(mirror) => (mirror.producer as usize, mirror.consumer as usize),
+            None => (spec.producers.len(), spec.consumers.len()),
+        };
+        let of_producers = spec.producers.iter().map(|it| it.settings.rules);
+        let of_consumers = spec.consumers.iter().map(|it| it.client.producer.rules);
+        match self {
+            Owner::Brokers => vec![message_format(spec.profile.timestamp_rules)],
+            Owner::Producers => of_producers.take(producers).map(recovery).collect(),
+            Owner::Consumers => of_consumers.take(consumers).map(recovery).collect(),
+            Owner::Mirrors => of_producers.skip(producers).map(recovery).collect(),
+        }
+    }
+}
+
+fn recovery(rules: ClientRules) -> &'static str {
+    RECOVERY_STRATEGIES[usize::from(rules.rebootstrap || rules.is_librdkafka)]
+}
+
+fn message_format(rules: Option<TimestampRules>) -> &'static str {
+    match rules {
+        None => MESSAGE_FORMATS[0],
+        Some(TimestampRules::Proposed3026 | TimestampRules::V0_10) => MESSAGE_FORMATS[1],
+        Some(_) => MESSAGE_FORMATS[2],
+    }
+}
+
+/// One such setting in a user's file. Brokers have the message format, and clients have the recovery strategy.
 #[derive(Clone, Debug)]
 pub(super) struct VersionedSetting {
-    defaults: &'static Defaults,
-    /// The index of the default that equals the user's value. The value itself is not kept.
-    value: Option<usize>,
+    owner: Owner,
+    /// The default of some version that equals the user's value. The value itself is not kept.
+    value: Option<&'static str>,
     report: UnusedSetting,
 }
 
 impl VersionedSetting {
-    /// Returns `None` if the setting has the same default in all versions.
-    pub(super) fn new(name: &str, value: &str, place: &str) -> Option<Self> {
-        let defaults = DEFAULTS.iter().find(|it| name.ends_with(it.name))?;
-        let reason = format!("{DIFFERS} ({})", defaults.description);
-        Some(VersionedSetting {
-            defaults,
-            value: defaults.values.iter().position(|it| is_default(it, value)),
-            report: UnusedSetting::new(name, place, &reason),
-        })
+    pub(super) fn new(owner: Owner, name: &str, value: &str, place: &str) -> Self {
+        let (values, default) = match owner {
+            Owner::Brokers => (&MESSAGE_FORMATS[..], "the broker's own version"),
+            _ => (
+                &RECOVERY_STRATEGIES[..],
+                "rebootstrap; none before client 4.0",
+            ),
+        };
+        VersionedSetting {
+            owner,
+            value: values.iter().copied().find(|it| is_default(it, value)),
+            report: UnusedSetting::new(name, place, &format!("{DIFFERS} ({default})")),
+        }
     }
 
-    /// Reports the setting if the cluster simulates another value.
+    /// Reports the setting if the cluster simulates another value for one of its owners.
     pub(super) fn unused_in(&self, spec: &ClusterSpec) -> Option<UnusedSetting> {
-        let mut simulated = (self.defaults.simulated)(spec).into_iter();
+        let mut simulated = self.owner.simulated(spec).into_iter();
         simulated
             .any(|it| Some(it) != self.value)
             .then(|| self.report.clone())

@@ -1,6 +1,6 @@
 //! `--properties` with the files of MirrorMaker 2 and librdkafka.
 
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{Axis, Scenario};
 
 const SCENARIO: &str = "title = 't'\nduration = '5s'\nbrokers = 1\n\
     topic = [{ name = 't', replicas = [1] }, { name = 'copy', replicas = [1] }]\n\
@@ -394,4 +394,40 @@ fn the_default_recovery_strategy_depends_on_the_version() {
     ];
     let unused = check(&files, "producer.p", "acks=all");
     assert_eq!(unused, ["metadata.recovery.strategy"]);
+}
+
+#[test]
+fn a_recovery_strategy_is_compared_with_the_clients_that_read_it() {
+    let files = [
+        "acks=all\nmetadata.recovery.strategy",
+        "group.id=g\nmetadata.recovery.strategy",
+        "connector.class=MirrorSourceConnector\nproducer.override.metadata.recovery.strategy",
+    ];
+    // Only one client is older than 4.0, so only its default is `none`.
+    for (client, old) in [("'p'", 0), ("'c'", 1)] {
+        let scenario = SCENARIO.replace(client, &format!("{client}, client.version = '3.9'"));
+        for (index, file) in files.into_iter().enumerate() {
+            let passes = ["none", "rebootstrap", "other"].map(|value| {
+                let read = with_text(&scenario, &format!("{file}={value}"));
+                read.unused_settings(&[]).is_empty()
+            });
+            assert_eq!(passes, [index == old, index != old, false], "{file}");
+        }
+    }
+}
+
+#[test]
+fn a_sweep_compares_a_file_with_each_value_of_its_axis() {
+    let recovery = "acks=all\nmetadata.recovery.strategy=rebootstrap";
+    let session = "process.roles=broker\nbroker.session.timeout.ms=20000";
+    for (text, key, values, expected) in [
+        (recovery, "producer.p.client.version", "4.0,4.1,4.2", 0),
+        (recovery, "producer.p.client.version", "4.0,4.1,3.9", 1),
+        (session, "broker.session.timeout.ms", "20s", 0),
+        (session, "producer.p.linger.ms", "1,2", 1),
+    ] {
+        let axis: Axis = format!("{key}={values}").parse().unwrap();
+        let unused = with_text(SCENARIO, text).unused_settings(&[axis]);
+        assert_eq!(unused.len(), expected, "{key}={values}");
+    }
 }
