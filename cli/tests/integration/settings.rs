@@ -486,6 +486,7 @@ fn a_setting_takes_effect_or_is_named() {
     let typo = "replay gate.toml --properties typo.properties";
     run(&format!("{typo} --strict"))
         .code(3)
+        .out_has("repeat your command with --verbose")
         .err_has("1 of 2 settings are used");
     run(typo).code(0).out_has("is not used");
     let lab = cases::lab();

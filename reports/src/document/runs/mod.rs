@@ -93,7 +93,13 @@ fn suggest(document: &mut Document, next: Option<Block>) {
 }
 
 fn after_replay(results: &Results) -> Option<Block> {
-    let command = format!("{} --verbose", results.plan.short_replay_command());
+    // A printed command has only the settings that were used, so it would not report the others.
+    let unused = results.plan.scenario.unused_settings(&[]);
+    let command = if unused.iter().any(|it| !it.place.is_empty()) {
+        "repeat your command with --verbose".to_owned()
+    } else {
+        format!("{} --verbose", results.plan.short_replay_command())
+    };
     results
         .is_complete()
         .then(|| Block::brief(Block::next("see the details", &command)))
