@@ -1,6 +1,7 @@
 //! The history checker: against a naive checker that keeps every record, and with rules of the
 //! protocol broken on purpose.
 
+use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::NoObserver;
@@ -66,6 +67,20 @@ proptest! {
         let mut naive = NaiveChecker::new(&spec);
         let summary = case.run(&mut naive, None);
         naive.compare(&spec, &summary)?;
+    }
+}
+
+#[test]
+fn rare_runs_give_the_same_counts_as_single_records() {
+    for text in [
+        include_str!("naive/cases/part-of-a-batch.toml"),
+        include_str!("naive/cases/refused-expansion.toml"),
+    ] {
+        let case = Case(Scenario::parse(text, "case.toml").unwrap());
+        let spec = case.spec();
+        let mut naive = NaiveChecker::new(&spec);
+        let summary = case.run(&mut naive, None);
+        naive.compare(&spec, &summary).unwrap();
     }
 }
 

@@ -230,12 +230,16 @@ impl NaiveChecker {
         }
     }
 
-    /// Marks the uncommitted records as lost that were appended, but that the latest leader lacks.
+    /// Marks the uncommitted records as lost that were appended, but whose batch the latest leader lacks.
     fn find_lost(&mut self, at: SimTime, candidates: impl IntoIterator<Item = RecordId>) {
         for id in candidates {
             let (leader, _, resigned) = &self.latest[id.1];
             let log = resigned.as_ref().or(self.logs.get(&(id.1, *leader)));
-            let has = |copy: &Position| log.and_then(|it| it.get(copy.2 as usize)) == Some(copy);
+            // Before Kafka 0.11 a leader can have only the start of a batch, which it then never commits as a whole.
+            let has = |copy: &Position| {
+                let (last, _) = self.batches.range(copy..).next().unwrap();
+                log.and_then(|it| it.get(last.2 as usize)) == Some(last)
+            };
             if self.copies.get(&id).is_some_and(|it| !it.iter().any(has))
                 && self.uncommitted.remove(&id)
             {

@@ -49,6 +49,7 @@ impl<const R: usize> PartitionLeader<R> {
 
     /// Applies an ISR that the controller has written, and clears the proposal. Returns whether the
     /// high watermark rose.
+    #[must_use]
     pub(crate) fn commit_isr(
         &mut self,
         settings: &LeaderSettings,
