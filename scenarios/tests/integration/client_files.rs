@@ -364,7 +364,7 @@ fn the_default_message_format_depends_on_the_version() {
     for (version, expected) in [
         ("0.9.0", [0, 1, 1, 1, 1, 1]),
         ("0.10.2", [1, 0, 0, 1, 1, 1]),
-        ("0.11", [1, 1, 1, 0, 0, 1]),
+        ("0.11.0", [1, 1, 1, 0, 0, 1]),
         ("2.8", [1, 1, 1, 0, 0, 1]),
     ] {
         let scenario = format!("compare = 'kafka-{version}'\n{SCENARIO}");
