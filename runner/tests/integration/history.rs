@@ -58,15 +58,19 @@ fn clusters() -> impl Strategy<Value = Case> {
     })
 }
 
+fn compare_with_naive_checker(case: &Case) -> Result<(), TestCaseError> {
+    let spec = case.spec();
+    let mut naive = NaiveChecker::new(&spec);
+    let summary = case.run(&mut naive, None);
+    naive.compare(&spec, &summary)
+}
+
 proptest! {
     #![proptest_config(config(256))]
 
     #[test]
     fn ranges_give_the_same_counts_as_single_records(case in clusters()) {
-        let spec = case.spec();
-        let mut naive = NaiveChecker::new(&spec);
-        let summary = case.run(&mut naive, None);
-        naive.compare(&spec, &summary)?;
+        compare_with_naive_checker(&case)?;
     }
 }
 
@@ -77,10 +81,7 @@ fn rare_runs_give_the_same_counts_as_single_records() {
         include_str!("naive/cases/refused-expansion.toml"),
     ] {
         let case = Case(Scenario::parse(text, "case.toml").unwrap());
-        let spec = case.spec();
-        let mut naive = NaiveChecker::new(&spec);
-        let summary = case.run(&mut naive, None);
-        naive.compare(&spec, &summary).unwrap();
+        compare_with_naive_checker(&case).unwrap();
     }
 }
 

@@ -1,10 +1,13 @@
 //! Liveness: when the faults and the load have ended, every replica and consumer catches up.
 
+use std::collections::BTreeMap;
+
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::event::RecordEvent;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, IsrProfile};
+use isrlab_sim::protocol::{Acks, IsrProfile, ProduceError};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
@@ -16,15 +19,15 @@ fn stop_arrivals(producer: &mut Producer, time: SimDuration) {
     arrivals.until = Some(time.into());
 }
 
-/// Asserts that every partition ends with a leader, a full ISR and equal logs. Returns the number
-/// of records in them.
-fn assert_in_sync(case: &Case) -> (u64, RunSummary) {
-    let (recording, summary) = case.record(1);
+/// Asserts that every partition ends with a leader, a full ISR and equal logs. The recording has
+/// only the samples of that moment.
+fn assert_in_sync(case: &Case) -> (Recording, RunSummary) {
+    let (mut recording, summary) = case.record(1);
     assert_explained(&summary);
-    let mut last = recording.samples;
+    let last = &mut recording.samples;
     last.retain(|sample| sample.at.as_nanos() == case.file().duration.0.as_nanos());
     assert_eq!(last.len(), case.file().topics[0].replicas.len());
-    for sample in &last {
+    for sample in last {
         let mut replicas = sample.replicas.iter();
         let is_in_sync = replicas.all(|replica| replica.in_isr && replica.leo == sample.leo);
         let is_committed = sample.high_watermark == sample.leo;
@@ -34,7 +37,25 @@ fn assert_in_sync(case: &Case) -> (u64, RunSummary) {
             summary.history.violations
         );
     }
-    (last.iter().map(|sample| sample.leo as u64).sum(), summary)
+    (recording, summary)
+}
+
+/// Whether the last batch that a producer sent to some partition was larger than a segment.
+fn ends_with_oversized_batch(recording: &Recording) -> bool {
+    let mut last_errors = BTreeMap::new();
+    for (_, fact) in &recording.history {
+        match fact {
+            Fact::Record(RecordEvent::Acknowledged { batch, .. }) => {
+                last_errors.insert(batch.stream, None);
+            }
+            Fact::Record(RecordEvent::Failed { batch, error, .. }) => {
+                last_errors.insert(batch.stream, *error);
+            }
+            _ => {}
+        }
+    }
+    let mut errors = last_errors.into_values().flatten();
+    errors.any(|error| error == ProduceError::RecordListTooLarge)
 }
 
 /// The load ends after 9 s, and the cluster has time to work it off.
@@ -114,7 +135,8 @@ proptest! {
 
     #[test]
     fn after_the_faults_everybody_catches_up(case in burst()) {
-        let (written, summary) = assert_in_sync(&case);
+        let (recording, summary) = assert_in_sync(&case);
+        let written: u64 = recording.samples.iter().map(|sample| sample.leo as u64).sum();
         // Both consumers have read everything once, however often leaders changed.
         let reads = summary.history.reads;
         prop_assert_eq!(reads.read, 2 * (written - summary.history.records.stored));
@@ -124,11 +146,11 @@ proptest! {
 
     #[test]
     fn after_failures_every_replica_is_in_sync_again(case in failures()) {
-        let (_, summary) = assert_in_sync(&case);
-        // Recovery is shown by a commit, and the last batches may be larger than a segment.
-        let was_too_large = summary.too_large.values().sum::<u64>() > 0;
-        if !(was_too_large && summary.history.recovery == Recovery::AwaitingCommit) {
-            prop_assert_eq!(summary.history.recovery, Recovery::Held);
+        let (recording, summary) = assert_in_sync(&case);
+        // Only a commit shows recovery, and a rejected batch gets none.
+        match summary.history.recovery {
+            Recovery::AwaitingCommit => prop_assert!(ends_with_oversized_batch(&recording)),
+            recovery => prop_assert_eq!(recovery, Recovery::Held),
         }
     }
 }
