@@ -53,8 +53,8 @@ impl Scenario {
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
         unused.retain(|it| it.reason != UNPLACED || self.file().voters.is_empty());
-        // The owner of a setting does not matter if the other possible owner already has its value.
         let cells = || self.diagonal(axes, |axis| axis.values().len());
+        // The owner of a setting does not matter if the other possible owner already has its value.
         unused.retain(|it| {
             let layers = self.input.properties.other_owner_layers(it, self.file());
             layers.is_none_or(|layers| {

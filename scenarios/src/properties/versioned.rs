@@ -99,3 +99,24 @@ impl VersionedSetting {
             .then(|| self.report.clone())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `VersionedSetting` knows a setting only by its owner, so a new one needs code here.
+    #[test]
+    fn only_the_message_format_and_the_recovery_strategy_depend_on_the_version() {
+        let lines = include_str!("../fixed_settings.txt").lines();
+        let settings = lines.filter_map(|line| line.split_once('='));
+        let names = settings.filter_map(|(name, default)| (default == BY_VERSION).then_some(name));
+        assert_eq!(
+            Vec::from_iter(names),
+            [
+                "log.message.format.version",
+                "message.format.version",
+                "metadata.recovery.strategy"
+            ]
+        );
+    }
+}
