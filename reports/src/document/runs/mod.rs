@@ -94,8 +94,8 @@ fn suggest(document: &mut Document, next: Option<Block>) {
 
 fn after_replay(results: &Results) -> Option<Block> {
     // A printed command has only the settings that were used, so it would not report the others.
-    let unused = results.plan.scenario.unused_settings(&[]);
-    let command = if unused.iter().any(|it| !it.place.is_empty()) {
+    let mut unused = results.of_kind(CheckKind::Setting);
+    let command = if unused.any(|it| !it.check.place.is_empty()) {
         "repeat your command with --verbose".to_owned()
     } else {
         format!("{} --verbose", results.plan.short_replay_command())
