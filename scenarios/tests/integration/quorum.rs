@@ -7,6 +7,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::QuorumState::{self, Active, Lost, NoMajority};
 use isrlab_sim::event::{BrokerChangeKind, Change, Event, Observer};
 
+use crate::fault_runs::run_text;
 use crate::outcome::{simulate, spec};
 
 const CLUSTER: &str = "title = 'T'
@@ -104,6 +105,32 @@ fn only_the_active_voter_and_the_majority_matter() {
 fn a_cut_fences_the_brokers_that_do_not_reach_the_active_voter() {
     let seen = run(COMBINED, "'partition', from = [1, 2], for = '20s'", 1);
     assert!(matches!(seen.fenced[..], [(_, 3)]), "{seen:?}");
+}
+
+#[test]
+fn a_fault_happens_if_it_reaches_only_voters() {
+    // Broker 4 has no replica, and brokers 2 and 3 do not fetch from each other.
+    let cluster = CLUSTER
+        .replace("brokers = 3", "brokers = 4")
+        .replace("'c']", "'c', 'd']");
+    let had_effect = |keys: &str, fault: &str, other: &str| {
+        let faults = format!("{{ name = 'f', at = '10s', kind = {fault} }}, {other}");
+        run_text("4.4", &format!("{cluster}{keys}\nfault = [{faults}]")).had_effect(0)
+    };
+    let crash = |at| format!("{{ name = 'g', at = '{at}', kind = 'crash', broker = 1 }}");
+
+    let between_voters = "'partition', from = 2, to = 3, for = '20s'";
+    assert!(had_effect(COMBINED, between_voters, ""));
+    assert!(!had_effect(DEDICATED, between_voters, ""));
+
+    let from_standby_voters = "'partition', from = 4, to = [2, 3], for = '20s'";
+    assert!(had_effect(COMBINED, from_standby_voters, &crash("15s")));
+    assert!(!had_effect(COMBINED, from_standby_voters, ""));
+
+    for fault in ["'crash', rack = 'a'", "'pause', rack = 'a', for = '20s'"] {
+        assert!(had_effect(DEDICATED, fault, &crash("5s")), "{fault}");
+        assert!(!had_effect(COMBINED, fault, &crash("5s")), "{fault}");
+    }
 }
 
 #[test]

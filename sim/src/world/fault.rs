@@ -346,8 +346,8 @@ impl Cluster {
             },
         );
         let mut stopped = Vec::new();
-        let has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
-        self.apply_to_voters(&spec);
+        let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
+        has_effect |= self.apply_to_voters(&spec);
         self.check_quorum(observer);
         let has_end = !spec.effect.is_operation() || self.operate(index, observer);
         self.propagate(observer);
@@ -400,8 +400,8 @@ impl Cluster {
             }
             Effect::Links(ref links, how, length) => {
                 self.environment.monitor.on_network_fault(how);
-                let network = &mut self.environment.network;
-                network.start_fault(&spec.name, links, how, now, now + length)
+                let (network, voters) = (&mut self.environment.network, &self.spec.quorum.voters);
+                network.start_fault(&spec.name, links, how, now, now + length, voters)
             }
             // The network has already taken the message.
             Effect::Hold(..) => true,

@@ -96,10 +96,12 @@ impl Cluster {
     }
 
     /// Stops or pauses the dedicated voters in the rack of a fault. They start as fast as its first broker.
-    pub(super) fn apply_to_voters(&mut self, fault: &FaultSpec) {
+    /// Returns whether it stopped or paused any.
+    pub(super) fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool {
         let (Effect::Brokers(target, effect), now) = (&fault.effect, self.now()) else {
-            return;
+            return false;
         };
+        let mut has_effect = false;
         for (voter, process) in self
             .spec
             .quorum
@@ -113,7 +115,7 @@ impl Cluster {
             let broker = &self.spec.brokers[self.spec.broker_index(target.ids()[0])];
             let startup = broker.startup_time.mean();
             match *effect {
-                _ if now + startup < process.ready_at => {}
+                _ if now + startup < process.ready_at => continue,
                 BrokerFault::Pause(length) => {
                     process.paused_until = process.paused_until.max(now + length);
                 }
@@ -130,9 +132,11 @@ impl Cluster {
                             .schedule(at, Scheduled::CheckQuorum);
                     }
                 }
-                _ => {}
+                _ => continue,
             }
+            has_effect = true;
         }
+        has_effect
     }
 
     fn voter_process(&self, voter: usize) -> Process {

@@ -26,7 +26,7 @@ use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 use crate::spec::{
     BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkSet, LinkSpec, LinksSpec, Node, RackLink,
-    ReplicationSettings, ShareGroupSpec, Target,
+    ReplicationSettings, ShareGroupSpec, Target, Voter,
 };
 
 const REQUESTS: usize = 0;
@@ -136,13 +136,21 @@ struct ActiveFault {
     how: Impairment,
     start: SimTime,
     end: SimTime,
-    /// It affected a link when it started.
+    /// It affected a link, or separated two voters, when it started.
     had_links: bool,
 }
 
 impl ActiveFault {
     fn affects(&self, ends: &[Node; 2]) -> bool {
         self.links.directions(ends.each_ref()).contains(&true)
+    }
+
+    /// Whether it is a network partition that cuts either direction between two nodes.
+    fn separates(&self, one: &Node, other: &Node) -> bool {
+        one != other
+            && self.how.is_cut()
+            && matches!(self.links, LinkSet::Between { .. })
+            && self.affects(&[one.clone(), other.clone()])
     }
 }
 
@@ -155,7 +163,7 @@ pub(crate) struct Network {
     in_flight: Vec<Envelope>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
-    /// The name and the end of each occurrence of a fault that affected only links created after its start.
+    /// The name and the end of each occurrence of a fault that affected only links created or moved after its start.
     late_faults: BTreeSet<(String, SimTime)>,
     holds: Vec<Hold>,
     unacknowledged: BTreeMap<(ConnectionId, Channel), Unacknowledged>,
@@ -546,6 +554,7 @@ impl Network {
     }
 
     /// Applies a fault from `start`, which is now, until `end`. Returns whether it affects any link.
+    /// All `voters` are connected to each other, although their messages are not simulated.
     pub(crate) fn start_fault(
         &mut self,
         name: &str,
@@ -553,6 +562,7 @@ impl Network {
         how: Impairment,
         start: SimTime,
         end: SimTime,
+        voters: &[Voter],
     ) -> bool {
         let fault = self.faults.push_mut(ActiveFault {
             name: name.to_owned(),
@@ -562,6 +572,9 @@ impl Network {
             end,
             had_links: false,
         });
+        for one in voters {
+            fault.had_links |= voters.iter().any(|it| fault.separates(&one.node, &it.node));
+        }
         for link in &mut self.links {
             fault.had_links |= link.directions_in(links).next().is_some();
             link.apply_fault(fault, &self.streams);
@@ -569,7 +582,7 @@ impl Network {
         fault.had_links
     }
 
-    /// Counts the occurrences of a fault that affected only links created after their start.
+    /// Counts the occurrences of a fault that affected only links created or moved after their start.
     pub(crate) fn late_occurrences(&self, fault: &str) -> u64 {
         let names = self.late_faults.iter().map(|(name, _)| name);
         names.filter(|name| *name == fault).count() as u64
@@ -599,11 +612,7 @@ impl Network {
 
     /// Whether a network partition cuts either direction between two nodes.
     pub(crate) fn separates(&self, one: &Node, other: &Node) -> bool {
-        let ends = [one.clone(), other.clone()];
-        one != other
-            && self
-                .stalls(&ends)
-                .any(|it| matches!(it.links, LinkSet::Between { .. }))
+        self.faults.iter().any(|it| it.separates(one, other))
     }
 
     /// Lets the links to the controller end at this voter, with the cuts that apply there.
@@ -614,6 +623,9 @@ impl Network {
                 direction.drops_until = SimTime::ZERO;
             }
             for fault in self.faults.iter().filter(|it| it.how.is_cut()) {
+                if !fault.had_links && link.directions_in(&fault.links).next().is_some() {
+                    self.late_faults.insert((fault.name.clone(), fault.end));
+                }
                 link.apply_fault(fault, &self.streams);
             }
         }
