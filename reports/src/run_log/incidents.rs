@@ -66,7 +66,7 @@ pub(crate) enum Reason {
     UncleanElection,
     #[strum(to_string = "event limit reached")]
     EventLimit,
-    #[strum(to_string = "producer waited for the old leader")]
+    #[strum(to_string = "records waited for the old leader")]
     OldLeader,
     #[strum(to_string = "another partition of its leader was blocked")]
     OtherPartition,
