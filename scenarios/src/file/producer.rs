@@ -125,7 +125,7 @@ pub struct Arrivals {
     ///
     /// A random process sends its first request one random gap later. Default: `"0s"`.
     pub start: Option<Duration>,
-    /// No request is sent at this time or later. Default: `duration`.
+    /// No request is sent at this time or later. Default: no limit.
     pub until: Option<NonZeroDuration>,
     /// Mean time from one pause to the next. Default: `"250ms"`.
     #[serde(rename = "pause.every")]

@@ -67,7 +67,7 @@ pub enum RecordEvent {
     Failed {
         /// The producer's numbers of the records.
         batch: Batch,
-        /// A broker may have the batch, or may still append it.
+        /// The last attempt has no response yet. A broker may also have the batch from an earlier one.
         is_uncertain: bool,
         /// `None` if a real client did not report it.
         error: Option<ProduceError>,
