@@ -414,10 +414,7 @@ impl Network {
             };
             self.add_client_link(&client, leader).script = script.map(VecDeque::from);
             for fault in &self.faults {
-                if !fault.had_links && fault.affects(&self.links[connection].ends) {
-                    self.late_faults.insert((fault.name.clone(), fault.end));
-                }
-                self.links[connection].apply_fault(fault, &self.streams);
+                self.links[connection].join_fault(fault, &self.streams, &mut self.late_faults);
             }
         }
         let link = &mut self.links[connection];
@@ -623,10 +620,7 @@ impl Network {
                 direction.drops_until = SimTime::ZERO;
             }
             for fault in self.faults.iter().filter(|it| it.how.is_cut()) {
-                if !fault.had_links && link.directions_in(&fault.links).next().is_some() {
-                    self.late_faults.insert((fault.name.clone(), fault.end));
-                }
-                link.apply_fault(fault, &self.streams);
+                link.join_fault(fault, &self.streams, &mut self.late_faults);
             }
         }
     }
@@ -686,6 +680,20 @@ impl Link {
                 }
             }
         }
+    }
+
+    /// Applies a fault that began before this link was created or moved. Adds it to `late_faults`
+    /// if it affects this link, and affected none at its start.
+    fn join_fault(
+        &mut self,
+        fault: &ActiveFault,
+        streams: &Streams,
+        late_faults: &mut BTreeSet<(String, SimTime)>,
+    ) {
+        if !fault.had_links && self.directions_in(&fault.links).next().is_some() {
+            late_faults.insert((fault.name.clone(), fault.end));
+        }
+        self.apply_fault(fault, streams);
     }
 
     fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
