@@ -1,13 +1,11 @@
 //! Liveness: when the faults and the load have ended, every replica and consumer catches up.
 
-use std::collections::BTreeMap;
-
+use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::event::RecordEvent;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, IsrProfile, ProduceError};
+use isrlab_sim::protocol::{Acks, IsrProfile};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
@@ -40,22 +38,36 @@ fn assert_in_sync(case: &Case) -> (Recording, RunSummary) {
     (recording, summary)
 }
 
-/// Whether the last batch that a producer sent to some partition was larger than a segment.
-fn ends_with_oversized_batch(recording: &Recording) -> bool {
-    let mut last_errors = BTreeMap::new();
-    for (_, fact) in &recording.history {
-        match fact {
-            Fact::Record(RecordEvent::Acknowledged { batch, .. }) => {
-                last_errors.insert(batch.stream, None);
-            }
-            Fact::Record(RecordEvent::Failed { batch, error, .. }) => {
-                last_errors.insert(batch.stream, *error);
-            }
-            _ => {}
-        }
-    }
-    let mut errors = last_errors.into_values().flatten();
-    errors.any(|error| error == ProduceError::RecordListTooLarge)
+fn recovery_of(case: &Case) -> Recovery {
+    case.record(1).1.history.recovery
+}
+
+/// Extends the run by 10 s, in which a new producer writes small records to every partition.
+///
+/// A drawn producer can end with a record that fails. Then only a later commit shows recovery.
+fn with_final_writes(case: &Case) -> Case {
+    case.edit(|file| {
+        let after = |seconds| file.duration.0 + SimDuration::from_secs(seconds);
+        let arrivals = Arrivals {
+            rate: Some(Rate::Events(10.0)),
+            first: Some(after(1).into()),
+            until: Some(after(5).into()),
+            ..Arrivals::default()
+        };
+        file.duration = after(10).into();
+        file.producers.push(Producer {
+            name: "final".into(),
+            topic: Some(file.topics[0].name.clone()),
+            arrivals: Some(arrivals),
+            partition: Some(Partitioner::RoundRobin),
+            record_bytes: Some(Bytes(1)),
+            // Its metadata is old, so it needs retries. Idempotent retries can trigger KAFKA-14359.
+            settings: Settings::default()
+                .with("retries", i32::MAX)
+                .with("enable.idempotence", false),
+            ..Producer::default()
+        });
+    })
 }
 
 /// The load ends after 9 s, and the cluster has time to work it off.
@@ -119,8 +131,6 @@ fn failures() -> impl Strategy<Value = Case> {
                 // Small requests can pile up for longer than the rest of the run.
                 producer.settings.set("batch.size", None::<u64>);
                 producer.settings.set("buffer.memory", None::<u64>);
-                // Without a retry, leader balancing can fail the last record. Recovery is then not tested.
-                producer.settings.set("retries", i32::MAX);
                 producer.records_per_request = None;
                 stop_arrivals(producer, file.duration.0);
             }
@@ -146,11 +156,42 @@ proptest! {
 
     #[test]
     fn after_failures_every_replica_is_in_sync_again(case in failures()) {
-        let (recording, summary) = assert_in_sync(&case);
-        // Only a commit shows recovery, and a rejected batch gets none.
-        match summary.history.recovery {
-            Recovery::AwaitingCommit => prop_assert!(ends_with_oversized_batch(&recording)),
-            recovery => prop_assert_eq!(recovery, Recovery::Held),
-        }
+        let (_, summary) = assert_in_sync(&case);
+        let recovery = match summary.history.recovery {
+            Recovery::AwaitingCommit => recovery_of(&with_final_writes(&case)),
+            recovery => recovery,
+        };
+        prop_assert_eq!(recovery, Recovery::Held);
+    }
+}
+
+/// Returns a case in which the leader crashes at 1 s. A producer with `acks` sends one record at 0 s, and one at `time`.
+fn last_record_at(time: &str, acks: &str) -> Case {
+    let text = format!(
+        r#"
+        title = "The last record meets a dead leader"
+        duration = "120s"
+        brokers = 2
+        compare = "kafka-0.9.0"
+        topic = [{{ name = "a", replicas = [[1, 2]] }}]
+        fault = [{{ name = "crash", kind = "crash", broker = 1, at = "1s", restart.after = "15s" }}]
+
+        [[producer]]
+        name = "p"
+        acks = "{acks}"
+        arrivals = {{ kind = "recorded", times = ["0s", "{time}"] }}
+        request.timeout.ms = "1s"
+        "#
+    );
+    Case(Scenario::parse(&text, "last-record.toml").unwrap())
+}
+
+#[test]
+fn after_a_failed_record_only_a_new_commit_shows_recovery() {
+    let expired = last_record_at("2s", "1");
+    let discarded = last_record_at("1.0001s", "0");
+    for case in [expired, discarded] {
+        assert_eq!(recovery_of(&case), Recovery::AwaitingCommit, "{case:?}");
+        assert_eq!(recovery_of(&with_final_writes(&case)), Recovery::Held);
     }
 }

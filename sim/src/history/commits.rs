@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use super::waits::Fate;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::ProduceError;
 
@@ -12,34 +13,39 @@ use crate::protocol::ProduceError;
 pub(super) struct Uncommitted {
     /// For how long a healthy partition has had records without a commit, or has kept refusing them.
     pub stall: SimDuration,
-    /// Valid records have waited or failed since the last commit. A producer's own limits can cause that too.
+    /// Valid records wait, have failed or were lost uncommitted, and no commit has followed for longer than the threshold.
+    /// A producer's own limits can cause that too.
     pub is_waiting: bool,
 }
 
 /// The writes to one partition since its last commit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Commits {
-    /// When a high watermark last rose.
+    /// When a record was last committed.
     committed_at: SimTime,
     /// The value of `committed_at` before it last changed.
     committed_earlier: SimTime,
-    /// The first append since the last commit.
+    /// Since when appended records have waited for the next commit. They may have been lost.
     appended_at: Option<SimTime>,
-    /// The latest error of a valid batch.
+    /// A producer or a broker has dropped valid records since the last commit.
+    has_dropped: bool,
+    /// The latest error of a valid batch. A retry may have succeeded.
     pub failed_at: SimTime,
     /// By producer: the first and the last of a series of refusals that no commit interrupts.
     refusals: BTreeMap<u32, (SimTime, SimTime)>,
 }
 
 impl Commits {
+    /// Records a commit. If the log `has_later` records, their wait starts anew.
     #[inline(always)]
-    pub(super) fn on_commit(&mut self, now: SimTime) {
+    pub(super) fn on_commit(&mut self, now: SimTime, has_later: bool) {
         self.committed_earlier = self.last_before(now);
         self.committed_at = now;
-        self.appended_at = None;
+        self.appended_at = has_later.then_some(now);
+        self.has_dropped = false;
     }
 
-    /// Returns when a high watermark last rose before this instant.
+    /// Returns when a record was last committed before this instant.
     #[inline(always)]
     pub(super) fn last_before(&self, now: SimTime) -> SimTime {
         if self.committed_at < now {
@@ -49,9 +55,15 @@ impl Commits {
         }
     }
 
+    /// Records an append. A stall starts anew with it, unless the leader already `has_uncommitted` records.
     #[inline(always)]
-    pub(super) fn on_append(&mut self, now: SimTime) {
-        self.appended_at.get_or_insert(now);
+    pub(super) fn on_append(&mut self, now: SimTime, has_uncommitted: bool) {
+        self.appended_at = self.appended_at.filter(|_| has_uncommitted).or(Some(now));
+    }
+
+    /// Records that a producer or a broker gave up on records.
+    pub(super) fn on_failure(&mut self, fate: Fate) {
+        self.has_dropped |= fate == Fate::Dropped;
     }
 
     /// Records the error of a batch. The partition has been healthy since `ready_at`.
@@ -89,19 +101,19 @@ impl Commits {
         has_uncommitted: bool,
         threshold: SimDuration,
     ) -> Uncommitted {
-        let appended_at = has_uncommitted.then(|| self.appended_at.unwrap_or(self.committed_at));
+        let stalled_at = has_uncommitted.then(|| self.appended_at.unwrap_or(self.committed_at));
         let periods = self
             .refusals
             .values()
             .copied()
-            .chain(appended_at.map(|at| (at, end)));
+            .chain(stalled_at.map(|at| (at, end)));
         let stalls = periods.map(|(from, until)| until - from.max(self.committed_at).max(ready_at));
         let is_late = |since: SimTime| end - since.max(self.committed_at) > threshold;
         Uncommitted {
             stall: stalls.max().unwrap_or_default(),
-            is_waiting: self.failed_at > self.committed_at
+            is_waiting: (self.has_dropped && is_late(self.committed_at))
                 || pending_since.is_some_and(is_late)
-                || appended_at.is_some_and(is_late),
+                || self.appended_at.or(stalled_at).is_some_and(is_late),
         }
     }
 }

@@ -16,8 +16,8 @@ pub struct CheckerConfig {
     pub quiet_time: SimDuration,
     /// A record is late if it waits for longer than this plus `linger.ms`.
     pub outage_threshold: SimDuration,
-    /// Appends and high watermarks are reported when they happen. If not, a wait ends with the
-    /// acknowledgement, and outages count as measured only if all producers have `acks=all`.
+    /// Appends and high watermarks are reported when they happen. If not, a broker's
+    /// acknowledgement counts as the commit, and outages count as measured only if all producers have `acks=all`.
     pub observes_commits: bool,
     /// Events identify a partition by its index here.
     pub partitions: Vec<PartitionInfo>,

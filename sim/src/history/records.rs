@@ -190,15 +190,15 @@ impl HistoryChecker {
                 self.check_consistent(is_contiguous, replica.partition);
             }
             RecordEvent::HighWatermark {
-                replica,
-                offset,
-                from,
+                replica, offset, ..
             } => {
-                if from.is_none_or(|from| from < offset) {
-                    self.partitions[replica.partition].commits.on_commit(now);
-                }
                 let partition = replica.partition;
-                let replicas = &mut self.partitions[partition].replicas;
+                let PartitionHistory {
+                    replicas, commits, ..
+                } = &mut self.partitions[partition];
+                if self.config.observes_commits && replicas.would_commit(replica.broker, offset) {
+                    commits.on_commit(now, offset < replicas.log(replica.broker).end());
+                }
                 replicas.set_high_watermark(now, replica.broker, offset);
                 self.waits.on_high_watermark(partition, replicas, now);
             }
@@ -257,6 +257,8 @@ impl HistoryChecker {
         };
         let next = producer.stream(stream.partition).buffered.end();
         self.waits.refuse(stream, next, offer, self.now);
+        let commits = &mut self.partitions[stream.partition].commits;
+        commits.on_failure(Fate::Dropped);
         if !producer.mirror.is_empty() {
             self.findings.records.offered -= u64::from(records);
             return;
@@ -276,6 +278,11 @@ impl HistoryChecker {
         let ProducerInfo { acks, linger, .. } = producer.info;
         let is_mirror = !producer.mirror.is_empty();
         let (now, limit) = (self.now, self.config.outage_threshold + linger);
+        if outcome == Outcome::Failed {
+            self.partitions[partition].commits.on_failure(fate);
+        } else if !self.config.observes_commits && acks != Acks::None {
+            self.partitions[partition].commits.on_commit(now, false);
+        }
         let mut progress_at = SimTime::ZERO;
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
             progress_at = std::mem::replace(&mut mirror.progress_at, now);
@@ -355,8 +362,9 @@ impl HistoryChecker {
             self.waits.resolve(records, fate, self.now);
         }
         self.end_transit(batch);
-        let discarded = &mut self.partitions[batch.stream.partition].discarded;
-        add_burst(discarded, self.now, batch.records.into());
+        let history = &mut self.partitions[batch.stream.partition];
+        history.commits.on_failure(fate);
+        add_burst(&mut history.discarded, self.now, batch.records.into());
     }
 
     #[inline(never)]
@@ -384,7 +392,10 @@ impl HistoryChecker {
             add_burst(&mut history.duplicates, now, duplicated);
         }
         history.written.add(span, acks);
-        history.commits.on_append(now);
+        if self.config.observes_commits {
+            let has_uncommitted = history.replicas.has_uncommitted();
+            history.commits.on_append(now, has_uncommitted);
+        }
         let is_contiguous = history.replicas.append(broker, span);
         let is_whole = records == u64::from(batch.records);
         self.check_consistent(is_contiguous && is_whole, partition);

@@ -7,8 +7,9 @@ use isrlab_sim::event::{
 };
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::client::Shortage;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, History, Offset, TermId};
+use isrlab_sim::protocol::{Acks, History, Offset, ProduceError, TermId};
 
 use crate::common::*;
 
@@ -31,6 +32,10 @@ fn replica(broker: i32) -> Replica {
 impl Script {
     /// Producer 0 is idempotent and has acks=all; producer 1 has acks=1. Returns the first term, too.
     fn new() -> (Self, TermId) {
+        Script::with_observed_commits(true)
+    }
+
+    fn with_observed_commits(observes_commits: bool) -> (Self, TermId) {
         let producer = |acks| ProducerInfo {
             mirror_sources: Default::default(),
             partitions: 0..1,
@@ -42,7 +47,7 @@ impl Script {
             duration: ms(100_000),
             quiet_time: ms(60_000),
             outage_threshold: ms(1_000),
-            observes_commits: true,
+            observes_commits,
             partitions: vec![PartitionInfo {
                 brokers: vec![1, 2, 3],
                 min_insync_replicas: 2,
@@ -147,6 +152,18 @@ impl Script {
             broker,
             reason,
         });
+    }
+
+    fn set_high_watermark(&mut self, broker: i32, offset: Offset) {
+        self.event(RecordEvent::HighWatermark {
+            replica: replica(broker),
+            from: None,
+            offset,
+        });
+    }
+
+    fn recovery(&self) -> Recovery {
+        self.checker.finish(at_ms(100_000)).recovery
     }
 
     fn violations(&self) -> Vec<(Property, Cause, Option<Allowance>)> {
@@ -691,7 +708,6 @@ fn producers_with_different_acks_can_alternate_for_long() {
 
 #[test]
 fn a_partition_has_recovered_only_if_it_commits_valid_records() {
-    use isrlab_sim::protocol::ProduceError;
     // The fault ends at 0 s, the quiet time is 60 s, and the run ends at 100 s.
     let recovery = |offers_ms: &[u64], offer: &dyn Fn(&mut Script, TermId)| {
         let (mut script, term) = Script::new();
@@ -701,7 +717,7 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
             script.now = at_ms(at);
             offer(&mut script, term);
         }
-        script.checker.finish(at_ms(100_000)).recovery
+        script.recovery()
     };
     let waits = |script: &mut Script, _| _ = script.send(0);
     assert_eq!(recovery(&[39_000], &waits), Recovery::AwaitingCommit);
@@ -710,11 +726,7 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
     let is_only_acknowledged = |script: &mut Script, term| _ = script.write(1, term, 0, &[1, 2, 3]);
     let is_committed = |script: &mut Script, term| {
         is_only_acknowledged(script, term);
-        script.event(RecordEvent::HighWatermark {
-            replica: replica(1),
-            from: Some(0),
-            offset: 1,
-        });
+        script.set_high_watermark(1, 1);
     };
     assert_eq!(
         recovery(&[39_000], &is_only_acknowledged),
@@ -749,4 +761,100 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
         Recovery::AwaitingCommit
     );
     assert_eq!(recovery(&[10_000, 90_000], &invalid), Recovery::Held);
+}
+
+#[test]
+fn a_high_watermark_over_committed_records_shows_no_recovery() {
+    // Broker 1 commits offset 0, and never offset 1. At 90 s, the high watermark of `broker` rises from 0 to 1.
+    let recovery = |broker| {
+        let (mut script, term) = Script::new();
+        script.event(Evidence::DisturbanceBegan);
+        script.write(1, term, 0, &[1, 2, 3]);
+        script.set_high_watermark(1, 1);
+        script.write(1, term, 1, &[1]);
+        script.event(Evidence::DisturbanceEnded);
+        script.now = at_ms(90_000);
+        script.set_high_watermark(broker, 0);
+        script.set_high_watermark(broker, 1);
+        script.recovery()
+    };
+    assert_eq!([1, 2].map(recovery), [Recovery::Violated; 2]);
+}
+
+#[test]
+fn a_lost_record_shows_neither_a_recovery_nor_a_stall() {
+    let (mut script, term) = Script::new();
+    script.event(Evidence::DisturbanceBegan);
+    script.write(1, term, 0, &[1, 2, 3]);
+    script.write(1, term, 1, &[1]);
+    script.set_high_watermark(1, 1);
+    let term = script.elect(2, false);
+    script.set_high_watermark(2, 1);
+    script.event(Evidence::DisturbanceEnded);
+    assert_eq!(script.recovery(), Recovery::AwaitingCommit);
+
+    // This record has waited for 2 s, and not since the last commit.
+    script.now = at_ms(98_000);
+    script.write(1, term, 1, &[2]);
+    assert_eq!(script.recovery(), Recovery::AwaitingCommit);
+}
+
+#[test]
+fn a_recent_commit_outweighs_a_refused_record() {
+    let recovery = |commit_ms| {
+        let (mut script, term) = Script::new();
+        script.event(Evidence::DisturbanceBegan);
+        script.event(Evidence::DisturbanceEnded);
+        script.now = at_ms(commit_ms);
+        script.write(0, term, 0, &[1, 2, 3]);
+        script.set_high_watermark(1, 1);
+        let stream = Stream {
+            producer: 0,
+            partition: PartitionIndex(0),
+        };
+        script.event(RecordEvent::Blocked {
+            stream,
+            records: 1,
+            shortage: Shortage::Memory,
+        });
+        script.event(RecordEvent::Refused { stream, records: 1 });
+        script.recovery()
+    };
+    assert_eq!(recovery(98_000), Recovery::AwaitingCommit);
+    assert_eq!(recovery(99_500), Recovery::Held);
+}
+
+#[test]
+fn a_lost_response_to_a_committed_record_hides_no_recovery() {
+    let (mut script, term) = Script::new();
+    script.event(Evidence::DisturbanceBegan);
+    let batch = script.send(0);
+    script.append(batch, term, 0, &[1, 2, 3]);
+    script.set_high_watermark(1, 1);
+    script.event(RecordEvent::AttemptFailed {
+        batch,
+        is_uncertain: true,
+        error: Some(ProduceError::NetworkException),
+        age_ns: 0,
+    });
+    script.event(Evidence::DisturbanceEnded);
+    script.event(RecordEvent::Acknowledged { batch, retries: 1 });
+    assert_eq!(script.recovery(), Recovery::Held);
+}
+
+#[test]
+fn in_a_real_run_only_an_acknowledgement_shows_recovery() {
+    let (mut script, term) = Script::with_observed_commits(false);
+    script.event(Evidence::DisturbanceBegan);
+    script.write(0, term, 0, &[1, 2, 3]);
+    script.event(Evidence::DisturbanceEnded);
+    let batch = script.send(0);
+    // The high watermarks are read only at the end.
+    script.now = at_ms(99_900);
+    script.set_high_watermark(1, 1);
+    assert_eq!(script.recovery(), Recovery::AwaitingCommit);
+
+    script.append(batch, term, 1, &[1, 2, 3]);
+    script.event(RecordEvent::Acknowledged { batch, retries: 0 });
+    assert_eq!(script.recovery(), Recovery::Held);
 }
