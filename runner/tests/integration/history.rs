@@ -85,6 +85,24 @@ fn rare_runs_give_the_same_counts_as_single_records() {
     }
 }
 
+#[test]
+fn a_stale_checkpoint_ends_no_wait() {
+    let text = include_str!("naive/cases/stale-checkpoint.toml");
+    let as_follower = Scenario::parse(text, "case.toml").unwrap();
+    // Broker 1 leads again when it crashes, and takes that role while it starts.
+    let as_leader = with_keys(
+        &as_follower,
+        &[("leader.imbalance.check.interval.seconds", "30")],
+    );
+    // The wait ends when broker 3 leaves the ISR at 180 s, or else when it is reachable at 190 s.
+    for (scenario, wait_s) in [(as_follower, 29), (as_leader, 39)] {
+        let case = Case(scenario);
+        let wait = case.run(&mut NoObserver, None).history.outages.wait_max;
+        assert_eq!(wait.as_nanos() / 1_000_000_000, wait_s);
+        compare_with_naive_checker(&case).unwrap();
+    }
+}
+
 /// For each broken rule of Kafka 4.4, some run violates a guarantee that it keeps otherwise.
 #[test]
 fn broken_rules_violate_guarantees() {

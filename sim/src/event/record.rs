@@ -148,6 +148,11 @@ pub enum RecordEvent {
         /// The new value. It can also be lower.
         #[serde(rename = "to")]
         offset: Offset,
+        /// The replica leads and its broker serves requests, so it commits the records below `offset`.
+        ///
+        /// No other high watermark commits records. It can cover diverged ones, or come from a stale checkpoint.
+        #[serde(skip)]
+        is_serving_leader: bool,
     },
 
     /// A broker writes its high watermarks to its disk.

@@ -27,6 +27,8 @@ pub(super) struct Commits {
     committed_earlier: SimTime,
     /// Since when appended records have waited for the next commit. They may have been lost.
     appended_at: Option<SimTime>,
+    /// When a record was last appended while the leader had no uncommitted ones. No stall begins earlier.
+    backlog_since: SimTime,
     /// A producer or a broker has dropped valid records since the last commit.
     has_dropped: bool,
     /// The latest error of a valid batch. A retry may have succeeded.
@@ -58,7 +60,10 @@ impl Commits {
     /// Records an append. A stall starts anew with it, unless the leader already `has_uncommitted` records.
     #[inline(always)]
     pub(super) fn on_append(&mut self, now: SimTime, has_uncommitted: bool) {
-        self.appended_at = self.appended_at.filter(|_| has_uncommitted).or(Some(now));
+        self.appended_at.get_or_insert(now);
+        if !has_uncommitted {
+            self.backlog_since = now;
+        }
     }
 
     /// Records that a producer or a broker gave up on records.
@@ -101,7 +106,7 @@ impl Commits {
         has_uncommitted: bool,
         threshold: SimDuration,
     ) -> Uncommitted {
-        let stalled_at = has_uncommitted.then(|| self.appended_at.unwrap_or(self.committed_at));
+        let stalled_at = has_uncommitted.then_some(self.backlog_since);
         let periods = self
             .refusals
             .values()
@@ -109,11 +114,11 @@ impl Commits {
             .chain(stalled_at.map(|at| (at, end)));
         let stalls = periods.map(|(from, until)| until - from.max(self.committed_at).max(ready_at));
         let is_late = |since: SimTime| end - since.max(self.committed_at) > threshold;
+        let dropped_at = self.has_dropped.then_some(self.committed_at);
+        let waits = [pending_since, self.appended_at, stalled_at, dropped_at];
         Uncommitted {
             stall: stalls.max().unwrap_or_default(),
-            is_waiting: (self.has_dropped && is_late(self.committed_at))
-                || pending_since.is_some_and(is_late)
-                || self.appended_at.or(stalled_at).is_some_and(is_late),
+            is_waiting: waits.into_iter().flatten().any(is_late),
         }
     }
 }

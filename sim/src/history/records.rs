@@ -190,17 +190,22 @@ impl HistoryChecker {
                 self.check_consistent(is_contiguous, replica.partition);
             }
             RecordEvent::HighWatermark {
-                replica, offset, ..
+                replica,
+                offset,
+                is_serving_leader,
+                ..
             } => {
                 let partition = replica.partition;
                 let PartitionHistory {
                     replicas, commits, ..
                 } = &mut self.partitions[partition];
-                if self.config.observes_commits && replicas.would_commit(replica.broker, offset) {
-                    commits.on_commit(now, offset < replicas.log(replica.broker).end());
-                }
                 replicas.set_high_watermark(now, replica.broker, offset);
-                self.waits.on_high_watermark(partition, replicas, now);
+                if is_serving_leader && self.config.observes_commits {
+                    if replicas.commit(replica.broker, offset) {
+                        commits.on_commit(now, offset < replicas.log(replica.broker).end());
+                    }
+                    self.waits.on_high_watermark(partition, replicas, now);
+                }
             }
         }
     }

@@ -75,11 +75,18 @@ impl Reporter<'_> {
     }
 
     #[inline(always)]
-    fn high_watermark(&mut self, replica: event::Replica, from: Offset, log: LogOffsets) {
+    fn high_watermark(
+        &mut self,
+        replica: event::Replica,
+        from: Offset,
+        log: LogOffsets,
+        is_serving_leader: bool,
+    ) {
         self.emit(RecordEvent::HighWatermark {
             replica,
             from: Some(from),
             offset: log.high_watermark,
+            is_serving_leader,
         });
     }
 }
@@ -269,6 +276,7 @@ impl Monitor {
                     replica,
                     from: None,
                     offset: state.log().high_watermark,
+                    is_serving_leader: slot == 0,
                 });
             }
             let replica = self.id_of(view.config, partition, 0);
@@ -336,7 +344,7 @@ impl Monitor {
                 batch,
             } => self.on_appended(id(replica), replica, records, bytes, batch, out),
             NodeEvent::HighWatermark { replica, from } => {
-                self.on_high_watermark(id(replica), replica, from, out)
+                self.on_high_watermark(id(replica), replica, from, broker, out)
             }
             NodeEvent::FetchRead {
                 partition,
@@ -360,7 +368,7 @@ impl Monitor {
             NodeEvent::FollowerLog { replica, before }
                 if replica.log().high_watermark != before.high_watermark =>
             {
-                out.high_watermark(id(replica), before.high_watermark, replica.log())
+                out.high_watermark(id(replica), before.high_watermark, replica.log(), false)
             }
             NodeEvent::Truncated {
                 replica,
@@ -571,6 +579,12 @@ impl Monitor {
                             replica,
                             epoch: leader.leader_epoch(),
                         });
+                        out.high_watermark(
+                            replica,
+                            leader.log().high_watermark,
+                            leader.log(),
+                            true,
+                        );
                     }
                 }
             }

@@ -3,6 +3,7 @@
 use super::{Monitor, Reporter};
 use crate::event::{self, Batch, Change, RecordEvent, Removal, Span, Stream, Truncation};
 use crate::properties::Property;
+use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{ProduceBatch, Replica};
 use crate::protocol::{Acks, History, LogOffsets, Offset, ProduceError};
 
@@ -41,6 +42,7 @@ impl Monitor {
         id: event::Replica,
         replica: &Replica,
         from: Offset,
+        broker: BrokerId,
         out: &mut Reporter<'_>,
     ) {
         let (log, record) = (replica.log(), &mut self.partitions[id.partition]);
@@ -53,7 +55,7 @@ impl Monitor {
         if record.obstacle.is_some() {
             self.changed_partitions.push(id.partition);
         }
-        out.high_watermark(id, from, log);
+        out.high_watermark(id, from, log, self.is_serving[broker]);
         self.report_commit_without_candidates(replica, from, out);
     }
 
@@ -78,7 +80,7 @@ impl Monitor {
             reason,
         };
         self.publish(Change::Truncation(truncation), out);
-        out.high_watermark(id, before.high_watermark, log);
+        out.high_watermark(id, before.high_watermark, log, false);
     }
 
     pub(super) fn on_deleted(

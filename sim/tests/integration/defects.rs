@@ -95,6 +95,7 @@ impl Observer for TraceTimes {
                 replica,
                 from,
                 offset,
+                ..
             }) if replica.broker == 1 && Some(offset) < from => self.falls.push(at),
             _ => {}
         }

@@ -20,6 +20,8 @@ struct Script {
     now: SimTime,
     sent: [u64; 2],
     epoch: i32,
+    /// The broker that last began to lead.
+    leader: i32,
 }
 
 fn replica(broker: i32) -> Replica {
@@ -60,6 +62,7 @@ impl Script {
             now: SimTime::ZERO,
             sent: [0; 2],
             epoch: 0,
+            leader: 1,
         };
         let term = script.elect(1, false);
         (script, term)
@@ -92,6 +95,7 @@ impl Script {
     }
 
     fn lead(&mut self, broker: i32) -> TermId {
+        self.leader = broker;
         self.event(Change::Role(LocalRoleChange {
             broker,
             leads: true,
@@ -159,6 +163,7 @@ impl Script {
             replica: replica(broker),
             from: None,
             offset,
+            is_serving_leader: broker == self.leader,
         });
     }
 
@@ -440,17 +445,9 @@ fn logs_that_differ_below_both_high_watermarks_are_found() {
     script.append(unacknowledged, term, 0, &[1]);
     let term = script.elect(2, false);
     script.write(0, term, 0, &[2, 3]);
-    script.event(RecordEvent::HighWatermark {
-        from: None,
-        replica: replica(2),
-        offset: 1,
-    });
+    script.set_high_watermark(2, 1);
     assert_eq!(script.violations(), []);
-    script.event(RecordEvent::HighWatermark {
-        from: None,
-        replica: replica(1),
-        offset: 1,
-    });
+    script.set_high_watermark(1, 1);
     script.remove(1, Removal::Truncation(None));
     assert_eq!(
         script.violations(),
@@ -462,13 +459,8 @@ fn logs_that_differ_below_both_high_watermarks_are_found() {
 fn a_divergence_under_a_stale_checkpoint_is_allowed_if_the_earlier_loss_was() {
     for (is_unclean, defect) in [(true, None), (true, Some(Defect::Kafka1211)), (false, None)] {
         let (mut script, term) = Script::new();
-        let commit = |broker| RecordEvent::HighWatermark {
-            from: None,
-            replica: replica(broker),
-            offset: 1,
-        };
         script.write(0, term, 0, &[1]);
-        script.event(commit(1));
+        script.set_high_watermark(1, 1);
         // Broker 1 replaces the committed record, but its checkpoint still covers that offset.
         let term = script.elect(2, is_unclean);
         script.remove(1, Removal::Truncation(None));
@@ -478,10 +470,10 @@ fn a_divergence_under_a_stale_checkpoint_is_allowed_if_the_earlier_loss_was() {
             replica: replica(1),
             offset: 1,
         });
-        script.event(commit(1));
+        script.set_high_watermark(1, 1);
         let term = script.elect_by(3, false, defect);
         script.write(0, term, 0, &[3]);
-        script.event(commit(3));
+        script.set_high_watermark(3, 1);
         script.remove(1, Removal::Truncation(None));
         let found = script.violations();
         let fails = found
@@ -797,6 +789,41 @@ fn a_lost_record_shows_neither_a_recovery_nor_a_stall() {
     script.now = at_ms(98_000);
     script.write(1, term, 1, &[2]);
     assert_eq!(script.recovery(), Recovery::AwaitingCommit);
+}
+
+#[test]
+fn only_a_commit_outweighs_a_lost_record() {
+    let (mut script, term) = Script::new();
+    script.event(Evidence::DisturbanceBegan);
+    script.write(1, term, 0, &[1]);
+    let term = script.elect(2, false);
+    script.event(Evidence::DisturbanceEnded);
+    // This record is not late when the run ends.
+    script.now = at_ms(99_800);
+    script.write(1, term, 0, &[2, 3]);
+    assert_eq!(script.recovery(), Recovery::AwaitingCommit);
+
+    script.set_high_watermark(2, 1);
+    assert_eq!(script.recovery(), Recovery::Held);
+}
+
+#[test]
+fn a_record_waits_until_a_leader_has_it_below_its_high_watermark() {
+    let wait_s = |script: &Script| {
+        let outages = script.checker.finish(at_ms(100_000)).outages;
+        (outages.wait_max.as_nanos() as f64 / 1e9).round()
+    };
+    let (mut script, term) = Script::new();
+    script.write(1, term, 0, &[1, 2]);
+    script.now = at_ms(10_000);
+    script.set_high_watermark(2, 1);
+    assert_eq!(wait_s(&script), 100.0);
+
+    // The follower's high watermark does not move when it is elected.
+    script.now = at_ms(30_000);
+    script.elect(2, false);
+    script.set_high_watermark(2, 1);
+    assert_eq!(wait_s(&script), 30.0);
 }
 
 #[test]

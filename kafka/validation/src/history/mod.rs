@@ -235,6 +235,8 @@ impl<'a> PartitionHistory<'a> {
                 from: None,
                 replica: self.replica(broker),
                 offset: final_logs[&broker].high_watermark.min(keys.len() as Offset),
+                // The leader has resigned above.
+                is_serving_leader: false,
             });
         }
         for record in std::mem::take(&mut self.records).into_values() {

@@ -46,6 +46,8 @@ pub(crate) struct NaiveChecker {
     copies: BTreeMap<RecordId, Vec<Position>>,
     /// By partition and broker.
     logs: BTreeMap<(PartitionIndex, i32), Vec<Position>>,
+    /// The replicas that set their latest high watermark as a leader.
+    leaders: BTreeSet<(PartitionIndex, i32)>,
     elected: Vec<i32>,
     /// Broker, epoch, and its log when it resigned.
     latest: Vec<(i32, i32, Option<Vec<Position>>)>,
@@ -377,18 +379,21 @@ impl Observer for NaiveChecker {
                     }
                     RecordEvent::HighWatermark {
                         replica,
+                        is_serving_leader: false,
+                        ..
+                    } => _ = self.leaders.remove(&(replica.partition, replica.broker)),
+                    RecordEvent::HighWatermark {
+                        replica,
                         from,
                         offset,
+                        is_serving_leader: true,
                     } => {
-                        let log = self
-                            .logs
-                            .entry((replica.partition, replica.broker))
-                            .or_default();
-                        for position in log
-                            .iter()
-                            .take(offset as usize)
-                            .skip(from.unwrap_or(0) as usize)
-                        {
+                        let id = (replica.partition, replica.broker);
+                        // A new leader also commits what its high watermark covered as a follower.
+                        let is_new = self.leaders.insert(id);
+                        let from = from.filter(|_| !is_new).unwrap_or(0);
+                        let log = self.logs.entry(id).or_default();
+                        for position in log.iter().take(offset as usize).skip(from as usize) {
                             for id in self
                                 .batches
                                 .get(position)
