@@ -34,13 +34,13 @@ impl Observer for LastSample {
 
 proptest! {
     #[test]
-    fn the_target_has_every_record_and_the_counted_duplicates(
+    fn the_target_has_every_record_but_for_the_counted_skips_and_duplicates(
         faults in prop::collection::vec((select(&FAULTS), 1..30_000), 0..6),
         in_flight in select(&[1, 5]),
         buffer in select(&[2_000, 1_000_000]),
         (partitions, tasks) in select(&[(1, 1), (2, 1), (4, 3)]),
         has_gaps: bool,
-        is_idempotent: bool,
+        (acks, is_idempotent) in select(&[("all", true), ("all", false), ("0", false)]),
     ) {
         let gaps = if has_gaps { "'gap.every' = 3" } else { "" };
         let mut text = format!(
@@ -50,7 +50,7 @@ proptest! {
              [[mirror]]\nname = 'm'\nsource = 'a'\ntarget = 'b'\n'target.latency' = '150ms'\n{gaps}\ntasks.max = {tasks}\n\
              'offset.flush.interval.ms' = '4s'\n'producer.override.batch.size' = 500\n\
              'producer.override.buffer.memory' = {buffer}\n\
-             'producer.override.enable.idempotence' = {is_idempotent}\n\
+             'producer.override.acks' = '{acks}'\n'producer.override.enable.idempotence' = {is_idempotent}\n\
              'producer.override.max.in.flight.requests.per.connection' = {in_flight}\n"
         );
         for (index, (fault, at)) in faults.iter().enumerate() {
@@ -63,10 +63,13 @@ proptest! {
         let (_, summary) = simulation.run(&RunOptions::default(), &mut last, &mut |_| true).unwrap();
 
         let (copies, mirrors) = (if has_gaps { RECORDS / 3 * 2 } else { RECORDS }, summary.history.mirrors);
-        prop_assert_eq!(summary.records_appended, RECORDS + copies + mirrors.duplicated, "{}", text);
-        prop_assert_eq!((mirrors.skipped, last.0), (0, 0), "{}", text);
+        prop_assert_eq!(summary.records_appended + mirrors.skipped, RECORDS + copies + mirrors.duplicated, "{}", text);
+        prop_assert_eq!(last.0, 0, "{}", text);
+        // Only acks=0 loses records. A restarted task may copy them again.
+        let lost = summary.history.records.lost;
+        prop_assert!(mirrors.skipped <= lost && (lost == 0 || acks == "0"), "{}", text);
         prop_assert_eq!(summary.history.forbidden().count(), 0, "{}", text);
         // A duplicate counts only if the task got its acknowledgement.
-        prop_assert!((copies..=copies + mirrors.duplicated).contains(&last.1), "{} copied\n{}", last.1, text);
+        prop_assert!((copies..=copies + mirrors.duplicated + lost - mirrors.skipped).contains(&last.1), "{} copied\n{}", last.1, text);
     }
 }

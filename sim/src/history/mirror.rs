@@ -45,15 +45,23 @@ impl Origins {
             })
     }
 
-    /// Drops the spans whose last record has one of these numbers.
+    /// Drops the origins of the records with these numbers. The earlier records of a span may still be retried.
     pub(crate) fn remove(&mut self, records: std::ops::Range<u64>) {
-        let before = self.spans.range(..=records.start).next_back();
-        let from = before.map_or(records.start, |(&first, _)| first);
-        self.spans
-            .extract_if(from..records.end, |first, span| {
-                records.contains(&(first + span.records() - 1))
-            })
-            .for_each(drop);
+        self.split_at(records.start);
+        self.split_at(records.end);
+        self.spans.extract_if(records, |_, _| true).for_each(drop);
+    }
+
+    /// Splits the span that has this record, so that the second part begins with it.
+    fn split_at(&mut self, record: u64) {
+        if let Some((&first, span)) = self.spans.range_mut(..record).next_back()
+            && record - first < span.records()
+        {
+            let start = span.start + (record - first) as Offset;
+            let rest = Span { start, ..*span };
+            span.end = start;
+            self.spans.insert(record, rest);
+        }
     }
 }
 
@@ -100,6 +108,13 @@ impl MirrorHistory {
             self.reached = self.reached.max(span.end);
         }
         again
+    }
+
+    /// Records that a batch with `acks=0` never reached the target's log. The mirror has passed its records.
+    pub(crate) fn discard(&mut self, batch: Batch) {
+        let ends = self.origins.of(batch.numbers()).map(|span| span.end);
+        self.reached = ends.fold(self.reached, Offset::max);
+        self.origins.remove(batch.numbers());
     }
 
     /// Counts the records of the source's final log that the mirror passed and did not copy.

@@ -367,6 +367,10 @@ impl HistoryChecker {
             self.waits.resolve(records, fate, self.now);
         }
         self.end_transit(batch);
+        let producer = &mut self.producers[batch.stream.producer as usize];
+        if let Some(mirror) = producer.mirror.get_mut(&batch.stream.partition) {
+            mirror.discard(batch);
+        }
         let history = &mut self.partitions[batch.stream.partition];
         history.commits.on_failure(fate);
         add_burst(&mut history.discarded, self.now, batch.records.into());
