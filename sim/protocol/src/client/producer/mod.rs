@@ -276,6 +276,9 @@ impl Producer {
     fn run_deferred(&mut self, effects: &mut impl ProducerEffects) {
         if self.needs_rebuild {
             self.rebuild_ready_lists(effects);
+        }
+        // Any handler can free memory, because a batch with acks=0 is complete when it is sent.
+        if self.has_blocked {
             self.accept_blocked(effects);
         }
         if self.wants_metadata {
