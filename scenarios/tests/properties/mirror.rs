@@ -40,7 +40,7 @@ proptest! {
         buffer in select(&[2_000, 1_000_000]),
         (partitions, tasks) in select(&[(1, 1), (2, 1), (4, 3)]),
         has_gaps: bool,
-        (acks, is_idempotent) in select(&[("all", true), ("all", false), ("0", false)]),
+        (acks, is_idempotent) in select(&[("all", true), ("all", false), ("1", false), ("0", false)]),
     ) {
         let gaps = if has_gaps { "'gap.every' = 3" } else { "" };
         let mut text = format!(
@@ -69,7 +69,8 @@ proptest! {
         let lost = summary.history.records.lost;
         prop_assert!(mirrors.skipped <= lost && (lost == 0 || acks == "0"), "{}", text);
         prop_assert_eq!(summary.history.forbidden().count(), 0, "{}", text);
-        // A duplicate counts only if the task got its acknowledgement.
-        prop_assert!((copies..=copies + mirrors.duplicated + lost - mirrors.skipped).contains(&last.1), "{} copied\n{}", last.1, text);
+        // A record that was sent again counts twice only if the task got both acknowledgements.
+        let sent_again = mirrors.duplicated + (lost - mirrors.skipped);
+        prop_assert!((copies..=copies + sent_again).contains(&last.1), "{} copied\n{}", last.1, text);
     }
 }

@@ -45,7 +45,7 @@ impl Origins {
             })
     }
 
-    /// Drops the origins of the records with these numbers. The earlier records of a span may still be retried.
+    /// Drops the origins of the records with these numbers. Keeps the rest of their spans, which may still be retried.
     pub(crate) fn remove(&mut self, records: std::ops::Range<u64>) {
         self.split_at(records.start);
         self.split_at(records.end);
@@ -70,7 +70,7 @@ impl Origins {
 pub(super) struct MirrorHistory {
     /// The source partition.
     pub source: PartitionIndex,
-    /// The source offsets of the records that the target has not acknowledged.
+    /// The source offsets of the records that the target may still append.
     pub origins: Origins,
     /// The offsets of the source that reached the target, or that hold no record.
     copied: Reader,

@@ -411,7 +411,7 @@ metrics! {
         |s| signed(s.lag.formula(MirrorFormula::Flushed.name()).tested_rises()?.max), LAG_QUIET_RISE_MAX;
     MirrorRecordsDuplicated, "mirror_records_duplicated", Some("mirrored twice"), Count, Mean, Settled, Mirrors, Unobserved, Occurs, MIRROR_LOADED,
         |s| count(s.history.mirrors.duplicated),
-        "Records that mirrors appended to their targets again, after a retry or a crash.";
+        "Records that mirrors appended to their targets again. A retry counts only if the log still has the first copy.";
     MirrorRecordsSkipped, "mirror_records_skipped", Some("not mirrored"), Count, Mean, Settled, Mirrors, Unobserved, Occurs, MIRROR_LOADED,
         |s| count(s.history.mirrors.skipped),
         "Records of a source that a mirror passed and never copied.";
