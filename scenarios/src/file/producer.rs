@@ -45,7 +45,7 @@ pub struct Producer {
     pub records: Option<u32>,
     /// Replaces batching: each send is one request with this many records. Only in isrlab.
     ///
-    /// Size limits then apply to each record. Default: none.
+    /// Size limits then apply to each record. A send that exceeds `buffer.memory` is split. Default: none.
     #[serde(rename = "records.per.request")]
     #[schemars(range(min = 1))]
     pub records_per_request: Option<u32>,
