@@ -321,6 +321,19 @@ fn a_share_group_that_rereads_is_cut_short_only_if_it_is_too_slow() {
 }
 
 #[test]
+fn failures_without_a_fault_cut_a_run_short_only_if_they_last() {
+    let scenario = |until: &str| {
+        format!(
+            "title = 't'\nduration = '30s'\nbrokers = 1\ntopic = [{{ name = 't', replicas = [1] }}]\n\
+            [[producer]]\nname = 'p'\nclient.library = 'librdkafka'\nbuffer.memory = 1000\nlinger.ms = '2s'\n\
+            arrivals = {{ rate = '100/s', until = '{until}' }}"
+        )
+    };
+    replay(&scenario("1s"), "").code(0);
+    replay(&scenario("29.5s"), "").code(3).out_has("cut short");
+}
+
+#[test]
 fn a_steady_load_misses_no_backoff_of_a_rolling_restart() {
     replay(&text("steady-rolling-restart"), "").code(0);
 }

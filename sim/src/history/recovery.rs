@@ -275,8 +275,11 @@ impl RecoveryCheck {
 
     /// Returns since when nothing has kept a partition from committing records; `SimTime::MAX` if something does.
     pub(crate) fn ready_at(&self, partition: PartitionIndex) -> SimTime {
-        self.quiet_since()
-            .map_or(SimTime::MAX, |since| since.max(self.led_since(partition)))
+        if self.is_fault_active() {
+            return SimTime::MAX;
+        }
+        let quiet_since = self.last_fault_end.unwrap_or(SimTime::ZERO);
+        quiet_since.max(self.led_since(partition))
     }
 
     /// Returns the result, and the partitions that did not recover.
