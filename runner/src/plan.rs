@@ -199,7 +199,7 @@ impl Plan {
 
     fn run_command(&self, verb: &str, cell: usize, seed: u64) -> String {
         let profiles = std::slice::from_ref(self.profile(cell));
-        self.input_command(verb, profiles, self.settings(cell)) + &options("--seed", [seed])
+        self.input_command(verb, profiles, Some(cell)) + &options("--seed", [seed])
     }
 
     /// Returns the `isrlab replay` that repeats all runs.
@@ -219,7 +219,7 @@ impl Plan {
         let is_default = self.scenario.rules().is_empty()
             && compared.eq(self.profiles.iter().map(Profile::name));
         let profiles = if is_default { &[][..] } else { &self.profiles };
-        self.input_command("replay", profiles, Vec::new())
+        self.input_command("replay", profiles, None)
             + &options("--seed", (first != self.scenario.seed()).then_some(first))
             + &options("--seeds", (count > 1).then_some(count))
             + &self.gate_options()
@@ -228,7 +228,7 @@ impl Plan {
 
     /// Returns a command line with the scenario, its profiles and overrides, the command's `own` [`options`], and `--strict`.
     pub fn command(&self, own: &[String]) -> String {
-        self.input_command(self.kind.into(), &self.profiles, Vec::new())
+        self.input_command(self.kind.into(), &self.profiles, None)
             + &own.concat()
             + self.strict_option()
     }
@@ -241,7 +241,22 @@ impl Plan {
         if self.strict { " --strict" } else { "" }
     }
 
-    fn input_command(&self, verb: &str, profiles: &[Profile], settings: Vec<String>) -> String {
+    /// Returns the files of `--properties` if `--strict` reports an unused setting in them, for one
+    /// cell or for all. Otherwise `--set` can stand for the files.
+    fn needed_files(&self, cell: Option<usize>) -> &[String] {
+        let files = self.scenario.settings_files();
+        if !self.strict || files.is_empty() {
+            return &[];
+        }
+        let unused = match cell.and_then(|cell| self.scenario.at(&self.point(cell)).ok()) {
+            Some(scenario) => scenario.unused_settings(&[]),
+            None => self.scenario.unused_settings(&self.axes),
+        };
+        let is_needed = unused.iter().any(|it| !it.place.is_empty());
+        if is_needed { files } else { &[] }
+    }
+
+    fn input_command(&self, verb: &str, profiles: &[Profile], cell: Option<usize>) -> String {
         let mut command = format!("isrlab {verb}");
         if !self.reference.is_empty() {
             command += &format!(" {}", quoted(&self.reference));
@@ -251,14 +266,19 @@ impl Plan {
         }
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
-        let layers = self.scenario.layers().iter();
-        let layers = layers.filter(|it| has_rule || it.kind() != LayerKind::Rule);
-        for (option, file) in layers.filter_map(Layer::option) {
-            if option != "--set" {
-                command += &options(option, [file]);
+        let files = self.needed_files(cell);
+        let layers = (self.scenario.layers().iter())
+            .filter(|it| has_rule || it.kind() != LayerKind::Rule)
+            .filter(|it| files.is_empty() || !it.is_from_settings_file());
+        let mut settings = Vec::new();
+        for (option, argument) in layers.filter_map(Layer::option) {
+            match option {
+                "--set" => settings.push(argument),
+                _ => command += &options(option, [argument]),
             }
         }
-        let mut settings = [self.overrides(), settings].concat();
+        settings.extend(cell.into_iter().flat_map(|cell| self.settings(cell)));
+        command += &options("--properties", files);
         let is_for_formula = |setting: &str| {
             let mut formulas = self.scenario.formulas().iter();
             self.scenario.rules().is_empty()

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// `--set properties.KEY=VALUE` makes a [`LayerKind::Property`]. Printed commands have this form,
-/// so they need no file with secrets.
+/// so they seldom need a file with secrets.
 const PROPERTY_PREFIX: &str = "properties.";
 
 /// The kinds of [`Layer`], in the order in which they apply.
@@ -105,6 +105,11 @@ impl Layer {
     pub fn key(&self) -> Option<&str> {
         let assignment = (self.kind >= LayerKind::Property).then(|| self.text())?;
         Some(assignment.split_once('=')?.0)
+    }
+
+    /// Whether it is a setting from a file of `--properties`.
+    pub fn is_from_settings_file(&self) -> bool {
+        !self.place.is_empty()
     }
 
     /// Returns the option and argument that add it to a command; `None` for the scenario's own file.

@@ -57,9 +57,7 @@ impl Scenario {
         // The owner of a setting does not matter if the other possible owner already has its value.
         unused.retain(|it| {
             let layers = self.input.properties.other_owner_layers(it, self.file());
-            layers.is_none_or(|layers| {
-                cells().any(|cell| !cell.runs_like(cell.layers_with(layers.clone())))
-            })
+            layers.is_none_or(|layers| cells().any(|cell| !cell.has_values(layers.clone())))
         });
         let specs = cells().flat_map(|cell| {
             let profiles = cell.selected().iter();

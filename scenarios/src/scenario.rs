@@ -282,6 +282,11 @@ impl Scenario {
         Ok(scenario)
     }
 
+    /// Returns the paths of the files of [`Scenario::with_properties`].
+    pub fn settings_files(&self) -> &[String] {
+        &self.input.properties.files
+    }
+
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.
     ///
     /// # Errors
@@ -312,10 +317,18 @@ impl Scenario {
             && file.allow == other_file.allow
             && file.fuzz == other_file.fuzz
             && (!is_random || file.settings == other_file.settings)
-            && self
-                .selected()
-                .iter()
-                .all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
+            && self.has_clusters_of(other)
+    }
+
+    /// Whether its clusters already have the values of these layers, as written or by default.
+    pub(crate) fn has_values(&self, added: Vec<Layer>) -> bool {
+        let other = self.reload(self.layers_with(added), true);
+        other.is_ok_and(|other| self.has_clusters_of(&other))
+    }
+
+    fn has_clusters_of(&self, other: &Scenario) -> bool {
+        let mut profiles = self.selected().iter();
+        profiles.all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
     }
 
     /// Returns the scenario for one cell of a sweep. `point` has each axis with the index of its
@@ -361,7 +374,7 @@ impl Scenario {
         self.blueprint.sweep.as_ref()
     }
 
-    pub(crate) fn layers_with(&self, added: impl IntoIterator<Item = Layer>) -> Vec<Layer> {
+    fn layers_with(&self, added: impl IntoIterator<Item = Layer>) -> Vec<Layer> {
         let mut layers = self.layers().to_vec();
         layers.extend(added);
         layers.sort_by_key(Layer::kind);

@@ -239,6 +239,8 @@ fn a_setting_of_controllers_counts_only_in_their_file() {
         controller.quorum.fetch.timeout.ms=2000\ncontroller.quorum.election.timeout.ms=1000";
     lab.write("broker", defaults);
     run_in(&lab, strict).code(0);
+    let fuzz = "isrlab fuzz --seeds 8 --no-files --strict --allow all --properties broker";
+    assert!(!lab.run_line(fuzz).out.contains("is not used"));
     let unclean =
         "replay unclean-election --profile kafka-4.4 --no-files --strict --properties broker";
     run_in(&lab, unclean)
@@ -251,6 +253,7 @@ fn a_setting_of_controllers_counts_only_in_their_file() {
     run_in(&lab, strict)
         .code(3)
         .out_has("this node is only a broker");
+    lab.run_line(fuzz).code(3).out_has("is not used");
     lab.write("controller", format!("node.id=9\n{slow}"));
     run_in(&lab, &format!("{strict} --properties controller")).code(1);
     lab.write("controller", "node.id=9\nbroker.session.timeout.ms=8000");

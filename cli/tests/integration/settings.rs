@@ -38,12 +38,12 @@ fn replay(lab: &Lab, file: &str) -> Got {
     ))
 }
 
-/// Returns the overrides in the command of the manifest, without their prefix.
+/// Returns the overrides that a file adds to the stored plan.
 fn applied(lab: &Lab, file: &str) -> String {
     replay(lab, file).code(0);
-    let manifest: Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
-    let words = manifest["command"].as_str().unwrap().split(' ');
-    Vec::from_iter(words.filter_map(|word| word.strip_prefix("properties."))).join(" ")
+    let plan: Value = serde_json::from_str(&lab.read("r/plan.json")).unwrap();
+    let overrides = &plan["layers"].as_array().unwrap()[1..];
+    Vec::from_iter(overrides.iter().map(|it| it["text"].as_str().unwrap())).join(" ")
 }
 
 #[test]
@@ -486,7 +486,6 @@ fn a_setting_takes_effect_or_is_named() {
     let typo = "replay gate.toml --properties typo.properties";
     run(&format!("{typo} --strict"))
         .code(3)
-        .out_has("repeat your command with --verbose")
         .err_has("1 of 2 settings are used");
     run(typo).code(0).out_has("is not used");
     let lab = cases::lab();
@@ -506,6 +505,33 @@ fn a_setting_takes_effect_or_is_named() {
         "sweep gate.toml --seeds 1 --strict --properties min-isr-3.properties --vary min.insync.replicas=1,2",
     )
     .code(0);
+}
+
+#[test]
+fn a_printed_command_has_the_exit_code_that_the_files_gave() {
+    let lab = cases::lab();
+    for (more, code) in [
+        ("", 0),
+        ("producer.metadata.recovery.strategy=none", 0),
+        ("replica.lag.time.max.m=9000", 3),
+        ("producer.reconnect.backoff.ms=7", 3),
+        ("producer.metadata.recovery.strategy=rebootstrap", 3),
+        ("process.roles=broker\nbroker.session.timeout.ms=8000", 3),
+    ] {
+        lab.write("file", format!("min.insync.replicas=2\n{more}"));
+        for verb in ["replay", "sweep --seeds 2"] {
+            let line =
+                format!("isrlab {verb} gate.toml --strict --properties file --force --out r");
+            let got = lab.run_line(&line).code(code);
+            let (_, next) = got.out.split_once("\nNext, ").unwrap();
+            let manifest: Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
+            let stored = manifest["command"].as_str().unwrap();
+            for command in [next.split_once(':').unwrap().1, stored] {
+                assert_eq!(command.contains("--properties"), code == 3, "{command}");
+                lab.run_line(&format!("{command} --no-files")).code(code);
+            }
+        }
+    }
 }
 
 #[test]

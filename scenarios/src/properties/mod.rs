@@ -136,6 +136,8 @@ struct Setting {
 /// The settings of some files, grouped by whether isrlab uses them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Properties {
+    /// The paths of the files, in the order of reading.
+    pub(crate) files: Vec<String>,
     /// By names such as `min.insync.replicas`, `producer.acks` or `topic.NAME.partitions`.
     simulated: BTreeMap<String, Setting>,
     /// Settings of Kafka that are not simulated.
@@ -158,8 +160,8 @@ pub(crate) struct Properties {
     /// The file that decided `has_zookeeper`.
     controller_file: String,
     controllers: quorum::Controllers,
-    /// Whether the producer's settings have a name that only librdkafka has.
-    has_librdkafka: bool,
+    /// A file whose producer settings have a name that only librdkafka has.
+    librdkafka_file: Option<String>,
     versioned: Vec<VersionedSetting>,
 }
 
@@ -286,11 +288,11 @@ impl Properties {
     pub(crate) fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
         let mut layers = Vec::from_iter(self.simulated.values().flat_map(|it| it.layers.clone()));
         layers.sort_by_key(|layer| !layer.key().is_some_and(is_settings_key));
-        if self.has_librdkafka {
+        if let Some(file) = &self.librdkafka_file {
             layers.extend(layers_for(
                 "producer.client.library",
                 "librdkafka",
-                "",
+                file,
                 scenario,
             ));
         }
@@ -300,6 +302,7 @@ impl Properties {
     /// Adds the settings of one more file. Fails if `scenario` uses none of them.
     pub(crate) fn read(&mut self, path: &Path, scenario: &ScenarioFile) -> Result<(), LoadError> {
         let file = path.display().to_string();
+        self.files.push(file.clone());
         // Java reads Latin-1. Any text that matters here is ASCII, and so the same in UTF-8.
         let bytes = read_bytes(path, "a file with settings", |_| None)?;
         let text = String::from_utf8_lossy(&bytes);
@@ -340,7 +343,7 @@ impl Properties {
                 .iter_mut()
                 .for_each(|it| it.name = setting_name(&it.name));
             if !is_broker && librdkafka::translate(entries) {
-                self.has_librdkafka = true;
+                self.librdkafka_file = Some(file.clone());
                 self.file_notes.push(format!(
                     "{file}: the names are librdkafka's, so its producer is simulated"
                 ));
@@ -553,7 +556,7 @@ impl Properties {
     /// Whether all producers use librdkafka.
     fn is_librdkafka(&self, scenario: &ScenarioFile) -> bool {
         let mut libraries = scenario.producers.iter().map(|it| it.client_library);
-        self.has_librdkafka || libraries.all(|it| it == Some(ClientLibrary::Librdkafka))
+        self.librdkafka_file.is_some() || libraries.all(|it| it == Some(ClientLibrary::Librdkafka))
     }
 
     /// Records a setting that is not simulated as unused, if it differs from its [`fixed_default`].

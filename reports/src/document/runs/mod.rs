@@ -93,13 +93,7 @@ fn suggest(document: &mut Document, next: Option<Block>) {
 }
 
 fn after_replay(results: &Results) -> Option<Block> {
-    // A printed command has only the settings that were used, so it would not report the others.
-    let mut unused = results.of_kind(CheckKind::Setting);
-    let command = if unused.any(|it| !it.check.place.is_empty()) {
-        "repeat your command with --verbose".to_owned()
-    } else {
-        format!("{} --verbose", results.plan.short_replay_command())
-    };
+    let command = format!("{} --verbose", results.plan.short_replay_command());
     results
         .is_complete()
         .then(|| Block::brief(Block::next("see the details", &command)))
