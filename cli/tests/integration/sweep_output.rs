@@ -106,8 +106,8 @@ fn the_longest_wait_of_a_sweep_is_a_maximum() {
     run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10")
         .code(1)
         .out_has("longest wait, maximum of 10 seeds")
-        .out_has("15.11 s")
-        .out_has("✗ 1/10");
+        .out_has("15.105 s")
+        .out_has("✗ 2/10");
 }
 
 #[test]

@@ -51,7 +51,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "hidden-buffer-stall",
         0,
-        &["42.3–63.4 s t-1, t-4 2 17.721 s 21.094 s during"],
+        &["42.3–78.2 s t-1, t-4 2 30.033 s 35.868 s during"],
     ),
     (
         "kafka-19522",

@@ -29,7 +29,7 @@ fn clients_notice_a_power_loss_by_their_timeout_or_when_the_machine_is_back() {
 }
 
 /// The request times out after 2 s. The producer then asks for the leader after each failed attempt,
-/// and there is a new one after 7 to 10.2 s.
+/// and there is a new one after 7 to 10.2 s. Each record fills a batch, so it notices timeouts in time.
 #[test]
 fn the_setup_timeout_of_a_client_doubles_up_to_its_maximum() {
     for (keys, expected) in [
@@ -44,7 +44,7 @@ fn the_setup_timeout_of_a_client_doubles_up_to_its_maximum() {
         let keys = keys.replace("SETUP", "socket.connection.setup.timeout");
         let text = text(&[POWER]).replace(
             "acks =",
-            &format!("{keys}, request.timeout.ms = '2s', acks ="),
+            &format!("{keys}, request.timeout.ms = '2s', batch.size = 1, acks ="),
         );
         // A periodic refresh of the metadata would end the wait earlier.
         let text = format!("timer.phases = 'fixed'\n{text}");
@@ -130,6 +130,36 @@ fn range(case: &str, keys: &str, result: fn(&RunSummary) -> u64) -> (u64, u64) {
     let mut results = Vec::from_iter(runs.map(|it| result(&it)));
     results.sort_unstable();
     (results[0], results[11])
+}
+
+#[test]
+fn a_quiet_java_producer_notices_a_timeout_late() {
+    let wait = |it: &RunSummary| seconds(it, "produce_wait_ms_max") as u64;
+    assert_eq!(range("quiet-producer", "", wait), (13, 13));
+    let busy = "producer.app.rate=1000/s";
+    assert_eq!(range("quiet-producer", busy, wait), (8, 8));
+    // A buffer that is full after 4.4 s makes a busy producer quiet. Kafka 4.4.0 waited for 12.7 s.
+    let blocked = format!("{busy} producer.app.buffer.memory=524288");
+    assert_eq!(range("quiet-producer", &blocked, wait), (12, 12));
+}
+
+/// The buffer holds four batches. If each waiting record took one, the backlog would never end.
+/// On Kafka 4.4.0, the longest wait was 8.2 s.
+#[test]
+fn records_that_waited_for_memory_share_batches() {
+    let keys = "producer.app.rate=1000/s producer.app.buffer.memory=65536";
+    let outage = |it: &RunSummary| seconds(it, "unavailable_ms_max") as u64;
+    assert_eq!(range("quiet-producer", keys, outage), (8, 8));
+}
+
+#[test]
+fn a_leader_that_times_out_first_appends_more_duplicates() {
+    let duplicates = |it: &RunSummary| it.history.records.duplicated;
+    let case = "leader-times-out-first";
+    let (min, max) = range(case, "", duplicates);
+    assert!(12 <= min && max <= 14, "{min} to {max}");
+    let one = "producer.app.max.in.flight.requests.per.connection=1";
+    assert_eq!(range(case, one, duplicates), (5, 5));
 }
 
 #[test]

@@ -100,6 +100,7 @@ pub struct ProducerSettings {
     pub max_block: SimDuration,
     /// After this wait for a response, it reconnects and retries.
     ///
+    /// A Java producer with few records can notice that up to a whole timeout late.
     /// Before client 2.1 a batch also fails if it waits in the producer for this long.
     #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
     pub request_timeout: SimDuration,

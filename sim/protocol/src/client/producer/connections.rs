@@ -5,6 +5,7 @@ use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, InFlight, ProducerBatch, RequestKind};
+use crate::client::settings::ProducerSettings;
 use crate::client::timer::Deadline;
 use crate::time::{SimDuration, SimTime, millis};
 
@@ -37,6 +38,20 @@ pub(super) struct Connection {
     /// Attempts to connect since the last one that succeeded.
     pub attempts: u16,
     pub state: State,
+    /// Its timeout has passed, and the producer has not noticed that yet. It takes no request.
+    pub is_overdue: bool,
+}
+
+impl Connection {
+    /// Whether it is open, and may have another request in flight.
+    pub(super) fn has_room(&self, max_in_flight: u32) -> bool {
+        self.state == State::Open && self.in_flight.count < max_in_flight
+    }
+
+    /// Returns the timeout of its latest attempt to connect.
+    pub(super) fn setup_timeout(&self, settings: &ProducerSettings) -> SimDuration {
+        settings.connect_timeout(self.attempts.saturating_sub(1))
+    }
 }
 
 /// Varies a backoff by up to 20 %, but not beyond `max`. One that cannot grow from `first` stays
@@ -116,12 +131,12 @@ impl Producer {
             return self.set_timer(Timer::Connection, broker, retry_at, effects);
         }
         let connection = &mut self.connections[broker];
-        let timeout = self.settings.connect_timeout(connection.attempts);
         connection.state = State::Connecting;
         // The event for the end of the backoff may still be due. It is not the timeout.
         connection.deadline = Deadline::NONE;
         connection.retry_at = effects.now();
         connection.attempts = connection.attempts.saturating_add(1);
+        let timeout = connection.setup_timeout(&self.settings);
         self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
         effects.connect(broker);
     }
@@ -148,7 +163,7 @@ impl Producer {
 
     /// Closes a connection because the timeout `setting` has passed.
     #[cold]
-    fn time_out(
+    pub(super) fn time_out(
         &mut self,
         broker: usize,
         setting: &'static str,
@@ -163,12 +178,14 @@ impl Producer {
 
     /// Handles an established connection.
     pub fn on_connected(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
+        self.wake(effects);
         self.report_attempt(broker, effects);
         let connection = &mut self.connections[broker];
         connection.attempts = 0;
         connection.state = State::CheckingApiVersions;
         connection.deadline = Deadline::NONE;
         self.send_without_records(RequestKind::Versions, broker, effects);
+        self.run_deferred(effects);
     }
 
     pub(super) fn send_without_records(
@@ -184,6 +201,7 @@ impl Producer {
 
     /// Handles a connection that the broker has closed or refused.
     pub fn on_disconnected(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
+        self.wake(effects);
         self.close(broker, ProduceError::NetworkException, effects);
         self.run_deferred(effects);
     }
@@ -193,29 +211,30 @@ impl Producer {
         broker: usize,
         effects: &mut impl ProducerEffects,
     ) {
-        let connection = &self.connections[broker];
-        match connection.state {
-            State::Closed => self.send_ready(broker, effects),
+        match self.connections[broker].state {
+            State::Closed => {
+                self.wake(effects);
+                self.send_ready(broker, effects);
+            }
             // The timeout of the operating system has passed.
             State::Connecting if !self.settings.rules.has_setup_timeout => {
-                self.close(broker, ProduceError::RequestTimedOut, effects)
+                self.wake(effects);
+                self.close(broker, ProduceError::RequestTimedOut, effects);
             }
-            State::Connecting => {
-                self.time_out(broker, "socket.connection.setup.timeout.ms", effects)
-            }
-            State::Open | State::CheckingApiVersions => {
-                let Some(oldest) = connection.in_flight.newest_first(&self.batches).last() else {
-                    return;
-                };
-                let (timeout, setting) = self.response_timeout(broker);
-                let due = self.batches[oldest].sent + timeout;
-                if due > effects.now() {
-                    self.set_timer(Timer::Connection, broker, due, effects);
-                } else {
-                    self.time_out(broker, setting, effects);
-                }
-            }
+            _ => self.check_timeout(broker, effects),
         }
+    }
+
+    /// Returns when the attempt to connect or the oldest request times out, and the name of that setting.
+    pub(super) fn next_timeout(&self, broker: usize) -> Option<(SimTime, &'static str)> {
+        let connection = &self.connections[broker];
+        if connection.state == State::Connecting {
+            let due = connection.retry_at + connection.setup_timeout(&self.settings);
+            return Some((due, "socket.connection.setup.timeout.ms"));
+        }
+        let oldest = connection.in_flight.newest_first(&self.batches).last()?;
+        let (timeout, setting) = self.response_timeout(broker);
+        Some((self.batches[oldest].sent + timeout, setting))
     }
 
     /// Closes a connection. Every request in flight fails, although the broker may still process it.
@@ -239,9 +258,7 @@ impl Producer {
         let (first, max) = (settings.reconnect_backoff, settings.reconnect_backoff_max);
         connection.retry_at = effects.now() + jitter(backoff, first, max, effects);
         // A refresh that another connection can take has not failed.
-        let has_room = |it: &Connection| {
-            it.state == State::Open && it.in_flight.count < settings.max_in_flight
-        };
+        let has_room = |it: &Connection| it.has_room(settings.max_in_flight);
         let may_fail_refresh = self.refresh.is_in_flight || !self.connections.iter().any(has_room);
         let mut failed = Vec::new();
         for request in requests.into_iter().rev() {

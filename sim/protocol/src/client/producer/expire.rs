@@ -117,6 +117,7 @@ impl Producer {
     }
 
     fn fail_expired(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {
+        self.wake(effects);
         let batch = &self.batches[id];
         if self.expires_at(id) <= effects.now() {
             let setting = if self.settings.rules.delivery_timeout {

@@ -1,7 +1,8 @@
 //! Kafka's Java producer: `RecordAccumulator`, `Sender` and `NetworkClient`.
 //!
 //! A record passes through `accumulate` (into a batch), `queue`, `send` (into a request) and `outcome`
-//! or `expire`. `connections` opens and closes connections, and `refresh` requests metadata.
+//! or `expire`. `connections` opens and closes connections, `poll` notices their timeouts, and `refresh`
+//! requests metadata.
 //!
 //! Each broker has a *ready list*: the partitions that it leads and whose first batch may be sent.
 //! Every `metadata: u32` is a version number of [`VersionedLeaders`](super::VersionedLeaders).
@@ -11,6 +12,7 @@ mod blocked;
 mod connections;
 mod expire;
 mod outcome;
+mod poll;
 mod queue;
 mod refresh;
 mod send;
@@ -129,6 +131,8 @@ pub trait ProducerEffects {
 pub struct Producer {
     /// Free bytes of `buffer.memory`.
     free_bytes: u64,
+    /// When the sender thread was last awake; see `poll`.
+    woke_at: SimTime,
     /// The newest metadata version that the producer has received; 0 for none.
     metadata: u32,
     /// The minimum number of bytes of `buffer.memory` that a batch takes. Kafka allocates the full
@@ -144,6 +148,10 @@ pub struct Producer {
     metadata_waits: bool,
     /// `blocked` is not empty: some records wait for metadata or memory.
     has_blocked: bool,
+    /// Waiting records are entering batches, so nothing is sent yet.
+    is_filling: bool,
+    /// Some connection may be overdue; see `poll`.
+    has_overdue: bool,
     batches: BatchTable,
     settings: ProducerSettings,
     /// The pending [`Timer::Retry`].
@@ -172,6 +180,7 @@ impl Producer {
         }
         Producer {
             free_bytes: settings.buffer_memory,
+            woke_at: SimTime::ZERO,
             metadata,
             batch_memory: if settings.arrival_is_request || settings.rules.is_librdkafka {
                 0
@@ -183,6 +192,8 @@ impl Producer {
             wants_metadata: false,
             metadata_waits: false,
             has_blocked: false,
+            is_filling: false,
+            has_overdue: false,
             batches: BatchTable::default(),
             settings,
             retry: Deadline::NONE,
@@ -233,6 +244,9 @@ impl Producer {
     /// Handles a timer from [`ProducerEffects::schedule`].
     pub fn on_timer(&mut self, timer: Timer, broker: usize, effects: &mut impl ProducerEffects) {
         if self.deadline(timer, broker).fire(effects.now()) {
+            if self.ends_sleep(timer, broker, effects.now()) {
+                self.wake(effects);
+            }
             match timer {
                 Timer::Linger => self.send_ready(broker, effects),
                 Timer::Connection => self.on_connection_timer(broker, effects),
@@ -274,6 +288,9 @@ impl Producer {
     /// Does the work that a handler has deferred to its end. Usually there is none.
     #[inline]
     fn run_deferred(&mut self, effects: &mut impl ProducerEffects) {
+        if self.has_overdue {
+            self.check_overdue(effects);
+        }
         if self.needs_rebuild {
             self.rebuild_ready_lists(effects);
         }

@@ -22,6 +22,7 @@ impl Producer {
         errors: impl IntoIterator<Item = Option<ProduceError>>,
         effects: &mut impl ProducerEffects,
     ) {
+        self.wake(effects);
         self.connections[broker]
             .in_flight
             .complete(&self.batches, correlation);

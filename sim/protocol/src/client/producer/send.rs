@@ -7,6 +7,7 @@ use crate::Acks;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
 use crate::produce::sequence_precedes;
+use crate::time::SimTime;
 
 impl Producer {
     /// Adds a partition to its leader's ready list if its first batch may be sent, and returns that
@@ -87,19 +88,25 @@ impl Producer {
     /// Sends requests to a broker while batches are ready and the connection has room.
     #[inline(always)]
     pub(super) fn send_ready(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
-        if self.connections[broker].ready.len > 0 {
+        if self.connections[broker].ready.len > 0 && !self.is_filling {
             self.drain_ready_list(broker, effects);
+        }
+    }
+
+    pub(super) fn send_all_ready(&mut self, effects: &mut impl ProducerEffects) {
+        for broker in 0..self.connections.len() {
+            self.send_ready(broker, effects);
         }
     }
 
     #[inline(never)]
     fn drain_ready_list(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
-        while let Some(partition) = self.connections[broker].ready.front() {
+        while self.connections[broker].ready.len > 0 {
             let connection = &self.connections[broker];
             if connection.state != State::Open {
                 return self.reconnect(broker, effects);
             }
-            if connection.in_flight.count >= self.settings.max_in_flight {
+            if connection.in_flight.count >= self.settings.max_in_flight || connection.is_overdue {
                 return;
             }
             // Metadata goes before records (`NetworkClient.isReady`).
@@ -107,20 +114,23 @@ impl Producer {
                 self.request_metadata(effects);
                 continue;
             }
-            let linger = self.settings.linger;
-            // No batch lingers while records wait for `buffer.memory` (`has_blocked`).
-            if !linger.is_zero() && connection.ready.full == 0 && !self.has_blocked {
-                let oldest = self.queues[partition]
-                    .batches
-                    .front()
-                    .expect("a ready queue has a batch");
-                let due = self.batches[oldest].created + linger;
-                if due > effects.now() {
-                    return self.set_timer(Timer::Linger, broker, due, effects);
-                }
+            if let Some(due) = self.linger_end(broker).filter(|&due| due > effects.now()) {
+                return self.set_timer(Timer::Linger, broker, due, effects);
             }
             self.send_request(broker, effects);
         }
+    }
+
+    /// Returns when `linger.ms` ends for the ready list of a broker; `None` if no batch lingers there.
+    #[inline(always)]
+    pub(super) fn linger_end(&self, broker: usize) -> Option<SimTime> {
+        let (ready, linger) = (&self.connections[broker].ready, self.settings.linger);
+        // No batch lingers while records wait for `buffer.memory` (`has_blocked`).
+        if linger.is_zero() || ready.full > 0 || self.has_blocked {
+            return None;
+        }
+        let oldest = self.queues[ready.front()?].batches.front()?;
+        Some(self.batches[oldest].created + linger)
     }
 
     /// Sends the first batch of each ready partition, up to `max.request.size`.
@@ -189,8 +199,6 @@ impl Producer {
             self.resolve_sequences(partition, effects);
             self.make_ready(partition, effects);
         }
-        for broker in 0..self.connections.len() {
-            self.send_ready(broker, effects);
-        }
+        self.send_all_ready(effects);
     }
 }

@@ -407,15 +407,16 @@ fn records_wait_for_memory_and_then_are_refused() {
         .append(0, 1)
         .append(0, 1)
         .until(100)
-        .append(0, 2);
+        .append(0, 11);
     assert_eq!(
         test.actions(),
         [sent(0, &[(0, 1, 0)]), sent(0, &[(0, 1, 1)])]
     );
+    // Ten of the twelve waiting records share the memory that becomes free.
     test.respond(0, None);
     assert_eq!(
         test.actions(),
-        [Action::Acknowledged(1), sent(0, &[(0, 1, 2)])]
+        [Action::Acknowledged(1), sent(0, &[(0, 10, 2)])]
     );
     assert!(!test.until(60_099).actions().contains(&Action::Refused(2)));
     assert!(test.until(60_100).actions().contains(&Action::Refused(2)));
@@ -450,22 +451,23 @@ fn a_retry_waits_longer_after_each_failure_and_holds_back_its_partition() {
 #[test]
 fn a_request_timeout_means_a_new_connection() {
     let mut test = Test::new(&[0], |_| {});
-    test.append(0, 1).until(10_000).append(0, 2).actions();
-    assert_eq!(test.until(29_999).actions(), []);
+    test.append(0, 1).append(0, 2).actions();
+    // Its sleep lasts 0.1 % longer than the timeout.
+    assert_eq!(test.until(30_029).actions(), []);
     assert_eq!(
-        test.until(30_100).timed_actions(),
+        test.until(30_130).timed_actions(),
         [
             (
-                30_000,
+                30_030,
                 Action::Closed {
                     broker: 0,
                     in_flight: 2
                 }
             ),
-            (30_000, Action::FailedOnce(RequestTimedOut)),
-            (30_000, Action::FailedOnce(RequestTimedOut)),
-            (30_000, asked(1)),
-            (30_100, Action::Connected(0)),
+            (30_030, Action::FailedOnce(RequestTimedOut)),
+            (30_030, Action::FailedOnce(RequestTimedOut)),
+            (30_030, asked(1)),
+            (30_130, Action::Connected(0)),
         ]
     );
     test.producer.on_connected(0, &mut test.world);
@@ -486,6 +488,67 @@ fn a_request_timeout_means_a_new_connection() {
     );
 }
 
+/// Returns when a producer closes a connection whose first request, of time 0, gets no response.
+fn closes_at(change: fn(&mut ProducerSettings), then: fn(&mut Test) -> &mut Test) -> u64 {
+    let mut test = Test::new(&[0, 1], change);
+    let actions = then(test.append(0, 10)).until(60_000).timed_actions();
+    let is_close = |it: &&(u64, Action)| matches!(it.1, Action::Closed { broker: 0, .. });
+    actions.iter().find(is_close).expect("a timeout").0
+}
+
+#[test]
+fn only_a_thread_that_wakes_notices_a_timeout() {
+    fn quiet(test: &mut Test) -> &mut Test {
+        test.until(10_000).append(0, 1)
+    }
+    let one_in_flight = |it: &mut ProducerSettings| it.max_in_flight = 1;
+    assert_eq!(closes_at(one_in_flight, quiet), 40_030);
+    let lingers = |it: &mut ProducerSettings| it.linger = SimDuration::from_secs(25);
+    assert_eq!(closes_at(lingers, quiet), 35_000);
+    let librdkafka = |it: &mut ProducerSettings| {
+        it.rules.is_librdkafka = true;
+        it.socket_timeout = SimDuration::from_secs(30);
+    };
+    assert_eq!(closes_at(librdkafka, quiet), 30_000);
+
+    let sent_when_full = closes_at(lingers, |it| it.append(0, 1).append(0, 9));
+    assert_eq!(sent_when_full, 30_030);
+
+    // A record that waits for memory does not wake it, and neither does the end of that wait.
+    let small_buffer = |it: &mut ProducerSettings| {
+        (it.max_in_flight, it.buffer_memory) = (1, 2_000);
+        it.max_block = SimDuration::from_secs(15);
+    };
+    let blocked = closes_at(small_buffer, |it| {
+        it.append(0, 10).until(10_000).append(0, 1)
+    });
+    assert_eq!(blocked, 30_030);
+
+    // A record that only joins the first batch of its queue does not wake it.
+    let joins = closes_at(one_in_flight, |it| quiet(it).until(31_000).append(0, 1));
+    let fills = closes_at(one_in_flight, |it| quiet(it).until(31_000).append(0, 9));
+    let joins_second = closes_at(one_in_flight, |it| {
+        quiet(it).append(0, 10).until(31_000).append(0, 1)
+    });
+    let other_response = closes_at(one_in_flight, |it| {
+        it.until(10_000).append(1, 1).until(32_000).respond(1, None)
+    });
+    assert_eq!(
+        [joins, fills, joins_second, other_response],
+        [40_030, 31_000, 31_000, 32_000]
+    );
+}
+
+#[test]
+fn a_response_to_an_overdue_request_counts() {
+    let mut test = Test::new(&[0], |settings| settings.max_in_flight = 1);
+    test.append(0, 1).until(10_000).append(0, 2).actions();
+    assert_eq!(
+        test.until(35_000).respond(0, None).actions(),
+        [Action::Acknowledged(1), sent(0, &[(0, 2, 1)])]
+    );
+}
+
 #[test]
 fn a_batch_in_flight_fails_at_its_delivery_timeout() {
     let mut test = Test::new(&[0], |settings| {
@@ -494,7 +557,7 @@ fn a_batch_in_flight_fails_at_its_delivery_timeout() {
     test.until(2_000).append(0, 1).actions();
     // The connection times out first; there is no time left for a response to the retry.
     let actions = test.until(40_000).timed_actions();
-    assert!(actions.contains(&(32_000, Action::FailedOnce(RequestTimedOut))));
+    assert!(actions.contains(&(32_030, Action::FailedOnce(RequestTimedOut))));
     assert!(actions.contains(&(
         33_000,
         Action::Failed {
@@ -543,10 +606,12 @@ fn before_2_1_only_waiting_batches_expire() {
         .until(6_000)
         .append(0, 2)
         .actions();
+    // The full batch wakes the sender thread, which then notices the request timeout.
+    test.until(15_500).append(0, 8);
     let actions = test.until(17_000).timed_actions();
     assert!(
         actions.contains(&(
-            15_000,
+            15_500,
             Action::Failed {
                 records: 1,
                 error: RequestTimedOut
@@ -558,7 +623,7 @@ fn before_2_1_only_waiting_batches_expire() {
         actions.contains(&(
             16_000,
             Action::Failed {
-                records: 2,
+                records: 10,
                 error: RequestTimedOut
             }
         )),
