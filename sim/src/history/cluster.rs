@@ -4,7 +4,7 @@ use super::HistoryChecker;
 use super::diagnosis::still_stalls;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
-use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Status};
+use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Status, Stream};
 
 impl HistoryChecker {
     #[inline(never)]
@@ -143,6 +143,10 @@ impl HistoryChecker {
     fn lead(&mut self, partition: PartitionIndex, broker: i32, epoch: i32) {
         let replicas = &mut self.partitions[partition].replicas;
         replicas.lead(self.now, broker, epoch);
-        self.waits.on_leader(partition, replicas, self.now);
+        let retries = |stream: Stream, record| {
+            let producer = &self.producers[stream.producer as usize];
+            producer.stream_of(partition).irregular_spans(record)
+        };
+        self.waits.on_leader(partition, replicas, retries, self.now);
     }
 }

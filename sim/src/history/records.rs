@@ -95,6 +95,10 @@ impl ProducerHistory {
             .zip(&self.streams)
     }
 
+    pub(super) fn stream_of(&self, partition: PartitionIndex) -> &StreamHistory {
+        &self.streams[(partition.0 - self.info.partitions.start) as usize]
+    }
+
     /// Returns a stream, and lends it spare memory if it was idle.
     #[inline(always)]
     fn stream(&mut self, partition: PartitionIndex) -> &mut StreamHistory {

@@ -96,6 +96,13 @@ impl StreamHistory {
         self.copies(batch).spans.clone()
     }
 
+    /// Returns the appends of a record that has an outcome; `None` if it can only be appended once.
+    pub(crate) fn irregular_spans(&self, record: u64) -> Option<&[Span]> {
+        let irregular = &self.irregularities.as_ref()?.irregular;
+        let (first, copies) = irregular.range(..=record).next_back()?;
+        (record < first + u64::from(copies.records)).then_some(&copies.spans)
+    }
+
     pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
         self.copies(batch).is_uncertain = true;
     }

@@ -827,6 +827,29 @@ fn a_record_waits_until_a_leader_has_it_below_its_high_watermark() {
 }
 
 #[test]
+fn a_record_waits_for_a_late_copy_that_the_next_leader_has() {
+    let (mut script, old_term) = Script::new();
+    let batch = script.send(1);
+    script.event(RecordEvent::AttemptFailed {
+        batch,
+        is_uncertain: true,
+        error: Some(ProduceError::RequestTimedOut),
+        age_ns: 0,
+    });
+    let term = script.elect(2, false);
+    script.append(batch, term, 0, &[2]);
+    script.event(RecordEvent::Acknowledged { batch, retries: 1 });
+    // The old leader wakes from a pause, and reads the first attempt.
+    script.append(batch, old_term, 0, &[1]);
+    script.now = at_ms(30_000);
+    script.elect(1, false);
+    script.now = at_ms(50_000);
+    script.set_high_watermark(1, 1);
+    let outages = script.checker.finish(at_ms(100_000)).outages;
+    assert_eq!((outages.wait_max.as_nanos() as f64 / 1e9).round(), 50.0);
+}
+
+#[test]
 fn a_recent_commit_outweighs_a_refused_record() {
     let recovery = |commit_ms| {
         let (mut script, term) = Script::new();
