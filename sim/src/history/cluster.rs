@@ -143,10 +143,11 @@ impl HistoryChecker {
     fn lead(&mut self, partition: PartitionIndex, broker: i32, epoch: i32) {
         let replicas = &mut self.partitions[partition].replicas;
         replicas.lead(self.now, broker, epoch);
-        let retries = |stream: Stream, record| {
+        let copies_of = |stream: Stream, record| {
             let producer = &self.producers[stream.producer as usize];
             producer.stream_of(partition).irregular_spans(record)
         };
-        self.waits.on_leader(partition, replicas, retries, self.now);
+        self.waits
+            .on_leader(partition, replicas, copies_of, self.now);
     }
 }

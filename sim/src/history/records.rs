@@ -9,7 +9,7 @@ use super::offers::Offer;
 use super::reader::Reader;
 use super::replicas::Replicas;
 use super::stream::{AppendAnomalies, Copies, Outcome, StreamHistory};
-use super::waits::{Fate, Records};
+use super::waits::{Batching, Fate, Records};
 use super::{HistoryChecker, PartitionInfo, ProducerInfo, Violation};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Batch, Cause, Evaluation, PartitionIndex, RecordEvent, Replica, Span, Stream};
@@ -310,7 +310,11 @@ impl HistoryChecker {
         let records = u64::from(batch.records);
         let needs_commit =
             acks != Acks::All && outcome == Outcome::Acknowledged && self.config.observes_commits;
-        let copies = (needs_commit && acks == Acks::Leader).then(|| stream.spans(batch));
+        let copies = (needs_commit && acks == Acks::Leader).then(|| stream.copies(batch).clone());
+        let batching = match &copies {
+            Some(copies) if copies.is_irregular(outcome) => Batching::Irregular,
+            _ => Batching::Regular,
+        };
         let mut first = batch.first;
         let result = stream.buffered.remove(batch.numbers(), |offer| {
             let at = offer.at.max(progress_at);
@@ -318,13 +322,14 @@ impl HistoryChecker {
                 stream: batch.stream,
                 first,
                 offer: Offer { at, ..offer },
+                batching,
             };
             first += u64::from(offer.records);
             if !needs_commit {
                 self.waits.resolve(part, fate, now);
             } else if let Some(copies) = &copies {
                 let replicas = &self.partitions[partition].replicas;
-                self.waits.await_commit(part, copies, replicas, now);
+                self.waits.await_commit(part, &copies.spans, replicas, now);
             } else {
                 self.waits.begin_transit(part);
             }

@@ -76,8 +76,9 @@ pub(super) struct StreamHistory {
 }
 
 impl StreamHistory {
+    /// Returns the entry of a batch, and opens one if it has none.
     #[inline(always)]
-    fn copies(&mut self, batch: Batch) -> &mut Copies {
+    pub(crate) fn copies(&mut self, batch: Batch) -> &mut Copies {
         if let Some(state) = &mut self.irregularities
             && let Some(copies) = state.irregular.get_mut(&batch.first)
         {
@@ -91,16 +92,11 @@ impl StreamHistory {
         &mut self.open[index]
     }
 
-    /// Returns the appends of a batch without an outcome.
-    pub(crate) fn spans(&mut self, batch: Batch) -> SmallVec<[Span; 1]> {
-        self.copies(batch).spans.clone()
-    }
-
-    /// Returns the appends of a record that has an outcome; `None` if it can only be appended once.
-    pub(crate) fn irregular_spans(&self, record: u64) -> Option<&[Span]> {
-        let irregular = &self.irregularities.as_ref()?.irregular;
-        let (first, copies) = irregular.range(..=record).next_back()?;
-        (record < first + u64::from(copies.records)).then_some(&copies.spans)
+    /// Returns the appends of a record whose batch has an outcome and is irregular.
+    pub(crate) fn irregular_spans(&self, record: u64) -> &[Span] {
+        let state = self.irregularities.as_ref();
+        let found = state.and_then(|it| it.irregular.range(..=record).next_back());
+        found.map_or(&[], |(_, copies)| &copies.spans)
     }
 
     pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
@@ -189,9 +185,7 @@ impl StreamHistory {
         let copies = index
             .map(|index| self.open.swap_remove(index))
             .unwrap_or_else(|| Copies::of(batch));
-        if copies.is_uncertain
-            || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged)
-        {
+        if copies.is_irregular(outcome) {
             self.irregularities
                 .get_or_insert_default()
                 .irregular
@@ -224,5 +218,11 @@ impl Copies {
             renumberings: 0,
             spans: SmallVec::new(),
         }
+    }
+
+    /// Whether the batch can have another number of copies than its `outcome` implies.
+    #[inline]
+    pub(crate) fn is_irregular(&self, outcome: Outcome) -> bool {
+        self.is_uncertain || self.spans.len() != usize::from(outcome == Outcome::Acknowledged)
     }
 }

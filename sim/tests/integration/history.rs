@@ -150,6 +150,15 @@ impl Script {
         span
     }
 
+    fn time_out(&mut self, batch: Batch) {
+        self.event(RecordEvent::AttemptFailed {
+            batch,
+            is_uncertain: true,
+            error: Some(ProduceError::RequestTimedOut),
+            age_ns: 0,
+        });
+    }
+
     fn remove(&mut self, broker: i32, reason: Removal) {
         self.event(Change::LogDeleted {
             partition: PartitionIndex(0),
@@ -165,6 +174,12 @@ impl Script {
             offset,
             is_serving_leader: broker == self.leader,
         });
+    }
+
+    /// Returns the longest wait, rounded to whole seconds.
+    fn wait_max_s(&self) -> f64 {
+        let outages = self.checker.finish(at_ms(100_000)).outages;
+        (outages.wait_max.as_nanos() as f64 / 1e9).round()
     }
 
     fn recovery(&self) -> Recovery {
@@ -809,44 +824,109 @@ fn only_a_commit_outweighs_a_lost_record() {
 
 #[test]
 fn a_record_waits_until_a_leader_has_it_below_its_high_watermark() {
-    let wait_s = |script: &Script| {
-        let outages = script.checker.finish(at_ms(100_000)).outages;
-        (outages.wait_max.as_nanos() as f64 / 1e9).round()
-    };
     let (mut script, term) = Script::new();
     script.write(1, term, 0, &[1, 2]);
     script.now = at_ms(10_000);
     script.set_high_watermark(2, 1);
-    assert_eq!(wait_s(&script), 100.0);
+    assert_eq!(script.wait_max_s(), 100.0);
 
     // The follower's high watermark does not move when it is elected.
     script.now = at_ms(30_000);
     script.elect(2, false);
     script.set_high_watermark(2, 1);
-    assert_eq!(wait_s(&script), 30.0);
+    assert_eq!(script.wait_max_s(), 30.0);
 }
 
 #[test]
 fn a_record_waits_for_a_late_copy_that_the_next_leader_has() {
-    let (mut script, old_term) = Script::new();
+    // The checker merges long lists of uncommitted records.
+    for later_records in [0, 5_000] {
+        let (mut script, old_term) = Script::new();
+        let term = script.elect(2, false);
+        script.write(1, term, 0, &[2]);
+        let batch = script.send(1);
+        script.time_out(batch);
+        script.append(batch, term, 1, &[2]);
+        script.event(RecordEvent::Acknowledged { batch, retries: 1 });
+        for index in 0..later_records {
+            script.write(1, term, 2 + index, &[2]);
+        }
+        // The old leader wakes from a pause, and reads the first attempt.
+        script.append(batch, old_term, 0, &[1]);
+        script.now = at_ms(30_000);
+        script.elect(1, false);
+        script.now = at_ms(50_000);
+        script.set_high_watermark(1, 1);
+        assert_eq!(script.wait_max_s(), 50.0, "{later_records} later records");
+    }
+}
+
+#[test]
+fn a_record_that_survives_waits_although_later_ones_are_lost() {
+    // The checker merges long lists of uncommitted records.
+    for lost_records in [1, 5_000] {
+        let (mut script, term) = Script::new();
+        script.write(1, term, 0, &[1, 2]);
+        script.write(1, term, 1, &[1, 2]);
+        for index in 0..lost_records {
+            script.write(1, term, 2 + index, &[1]);
+        }
+        script.set_high_watermark(1, 1);
+        script.now = at_ms(30_000);
+        script.elect(2, false);
+        script.now = at_ms(50_000);
+        script.set_high_watermark(2, 2);
+        assert_eq!(script.wait_max_s(), 50.0, "{lost_records} lost records");
+    }
+}
+
+#[test]
+fn lost_records_start_a_series_although_others_of_their_burst_survive() {
+    let (mut script, term) = Script::new();
+    for offset in 0..4096 {
+        script.now = SimTime::ZERO;
+        script.write(1, term, offset, if offset == 0 { &[1, 2] } else { &[1] });
+    }
+    // This record makes the checker merge the burst.
+    script.now = at_ms(20_000);
+    script.write(1, term, 4096, &[1]);
+    script.elect(2, false);
+    script.set_high_watermark(2, 1);
     let batch = script.send(1);
-    script.event(RecordEvent::AttemptFailed {
+    script.now = at_ms(90_000);
+    script.event(RecordEvent::Failed {
         batch,
-        is_uncertain: true,
-        error: Some(ProduceError::RequestTimedOut),
+        is_uncertain: false,
+        error: None,
         age_ns: 0,
     });
-    let term = script.elect(2, false);
-    script.append(batch, term, 0, &[2]);
-    script.event(RecordEvent::Acknowledged { batch, retries: 1 });
-    // The old leader wakes from a pause, and reads the first attempt.
-    script.append(batch, old_term, 0, &[1]);
+    assert_eq!(script.wait_max_s(), 90.0);
+}
+
+#[test]
+fn a_part_of_a_split_batch_waits_although_another_has_failed() {
+    let (mut script, term) = Script::new();
+    let parts = [script.send(1), script.send(1)];
+    script.time_out(Batch {
+        records: 2,
+        ..parts[0]
+    });
+    script.event(RecordEvent::Failed {
+        batch: parts[0],
+        is_uncertain: false,
+        error: None,
+        age_ns: 0,
+    });
+    script.append(parts[1], term, 0, &[1, 2]);
+    script.event(RecordEvent::Acknowledged {
+        batch: parts[1],
+        retries: 1,
+    });
     script.now = at_ms(30_000);
-    script.elect(1, false);
+    script.elect(2, false);
     script.now = at_ms(50_000);
-    script.set_high_watermark(1, 1);
-    let outages = script.checker.finish(at_ms(100_000)).outages;
-    assert_eq!((outages.wait_max.as_nanos() as f64 / 1e9).round(), 50.0);
+    script.set_high_watermark(2, 1);
+    assert_eq!(script.wait_max_s(), 50.0);
 }
 
 #[test]
