@@ -23,7 +23,7 @@ fn prose(page: &Path) -> String {
 }
 
 /// Returns the anchor that GitHub gives to a heading.
-fn anchor(heading: &str) -> String {
+pub(crate) fn anchor(heading: &str) -> String {
     let text = heading
         .trim_start_matches('#')
         .trim()
