@@ -196,6 +196,7 @@ fn the_summary_has_the_tally_of_every_table() {
     let groups = [
         "twenty",
         "new",
+        "misses",
         "faults",
         "outcomes",
         "capacity",
@@ -206,6 +207,18 @@ fn the_summary_has_the_tally_of_every_table() {
     for path in paths.iter().map(String::as_str).chain(["new/blind.md"]) {
         let line = format!("`{path}` {}", tally(&read(&folder(path)).unwrap()));
         assert!(summary.contains(&line), "validation.md must have: {line}");
+    }
+}
+
+#[test]
+fn the_readme_and_the_summary_count_the_runs_that_agree_in_every_row() {
+    let line = tally(&read(&folder("twenty/results.md")).unwrap());
+    let runs = line.split(" | ").nth(2).unwrap();
+    let quote = format!("{runs} runs agreed in every figure");
+
+    for page in ["README.md", "docs/findings/validation.md"] {
+        let text = read(&in_repository(page)).unwrap();
+        assert!(text.contains(&quote), "{page} must have: {quote}");
     }
 }
 
@@ -232,6 +245,11 @@ fn samples_of_the_slow_folders_have_their_stored_rows() {
 #[test]
 fn new_runs_have_their_documented_results() {
     assert_is_documented("new");
+}
+
+#[test]
+fn misses_have_their_documented_results() {
+    assert_is_documented("misses");
 }
 
 #[test]
