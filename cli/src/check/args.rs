@@ -19,7 +19,8 @@ use crate::scenario::print_selected;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated. Without --profile or an ISR rule, known violations pass too
+  0  no guarantee is violated. Without --profile or --rule, known violations pass too.
+     A formula for a lag passes where the recommended one has the same violation
   1  a guarantee is violated, or a default search does not give its known result
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required

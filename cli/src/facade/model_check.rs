@@ -12,6 +12,7 @@ use super::error::Error;
 /// A search of every run of a built-in model, like `isrlab check`.
 ///
 /// Each violated guarantee fails it. Without a profile or rule, the documented violations are expected.
+/// A selected formula for a lag fails only where the recommended one holds.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ModelCheck {

@@ -404,7 +404,7 @@ fn a_search_ends_before_it_exceeds_a_ulimit() {
 #[test]
 fn a_counterexample_reads_as_a_story() {
     let (code, text, _) = run("share-lag --profile bug-19859 --condition deletion --show steps");
-    assert_eq!(code, 1, "{text}");
+    assert_eq!(code, 0, "{text}");
     assert!(
         text.contains("The records below offset 2 are deleted"),
         "{text}"
@@ -502,13 +502,13 @@ fn an_own_formula_must_keep_the_guarantees_of_the_recommended_one() {
     ] {
         let (code, out, _) = run(&format!("{model} --rule {wrong}{correction}"));
         assert!(
-            code == 0 && out.contains("custom keeps every guarantee"),
+            code == 0 && out.contains("custom violates guarantees only where"),
             "{out}"
         );
 
         let (code, out, _) = run(&format!("{model} --rule {wrong}"));
         assert!(
-            code == 1 && out.contains("reaches-zero must hold, but is violated under custom"),
+            code == 1 && out.contains("✗ custom violates reaches-zero"),
             "{out}"
         );
         let (_, command) = out.rsplit_once("isrlab check ").expect("a command");

@@ -187,3 +187,137 @@ fn only_flushed_is_reported_while_the_task_is_stopped() {
         ["flushed"]
     );
 }
+
+#[test]
+fn a_formula_has_one_verdict_however_it_is_selected() {
+    let corrected = ("mirror-lag", "corrected-14112", MIRROR);
+    let proposed = ("mirror-lag", "proposed-14112", "end_offset - lro");
+    let kip = ("share-lag --records 1", "kip-1226", SHARE);
+    let from_start = (
+        "share-lag --records 1",
+        "end-minus-start",
+        "end_offset - start_offset",
+    );
+
+    for ((model, profile, text), options, code) in [
+        (corrected, "--strict", 0),
+        (corrected, "--condition gaps+any-order+restart", 0),
+        (corrected, "--condition restart --require reaches-zero", 0),
+        (corrected, "--condition restart --require monotone", 1),
+        (corrected, "--max-states 200", 3),
+        (proposed, "", 1),
+        (proposed, "--condition gaps", 1),
+        (kip, "", 0),
+        (from_start, "--condition deletion", 1),
+    ] {
+        for selection in [
+            format!("--profile {profile}"),
+            format!("--rule '{text}'"),
+            format!("--rule '{text}' --profile custom"),
+            format!("--rule '{text}' --profile {profile}"),
+        ] {
+            let line = format!("isrlab check {model} {selection} {options}");
+            Lab::new().run_line(&line).code(code);
+        }
+    }
+}
+
+#[test]
+fn a_requirement_applies_only_to_the_selected_formula() {
+    let line = "isrlab check mirror-lag --profile flushed --condition restart --allow all --require monotone";
+    Lab::new().run_line(line).code(0);
+}
+
+#[test]
+fn a_cap_is_never_tested_until_the_model_reaches_it() {
+    let lab = Lab::new();
+    lab.write(
+        "mirror.toml",
+        include_str!("../formulas/capped-mirror.toml"),
+    );
+    lab.write("share.toml", include_str!("../formulas/capped-share.toml"));
+    for (options, part) in [
+        (
+            "mirror-lag --rule mirror.toml",
+            "min(end_offset - lro - 1, 1000)",
+        ),
+        (
+            "share-lag --rule share.toml --condition deletion",
+            "min(delivery_complete_count, 200)",
+        ),
+    ] {
+        let line = format!("isrlab check {options}");
+        let warning = format!("Never tested: \"{part}\"");
+        lab.run_line(&line).code(0).out_has(&warning);
+        lab.run_line(&format!("{line} --strict"))
+            .code(3)
+            .out_has(&warning);
+    }
+
+    lab.write(
+        "cap.toml",
+        format!("lag = 'min({MIRROR}, cap)'\nparameters.cap = 2"),
+    );
+    for (options, code) in [("", 3), ("--records 4", 1), ("--set rule.cap=1", 1)] {
+        lab.run_line(&format!(
+            "isrlab check mirror-lag --rule cap.toml --strict {options}"
+        ))
+        .code(code);
+    }
+}
+
+#[test]
+fn a_part_is_untested_only_if_other_inputs_would_change_it() {
+    for (text, code) in [
+        ("max(LAG, 0)", 0),
+        ("max(-5, min(LAG, LAG + 1000))", 0),
+        ("max(end_offset, lro) - lro - 1", 0),
+        ("min(LAG, 1) + max(LAG - 1, 0)", 0),
+        ("LAG * 2 / 2", 0),
+        ("max(min(1000, LAG), 0)", 3),
+        ("min(end_offset, lro + 1000) - lro - 1", 3),
+        ("end_offset - min(lro, 2147483647) - 1", 3),
+        ("LAG - max(LAG - 1000, 0)", 3),
+        ("LAG - max(min(LAG - 500, 502 - LAG), 0)", 3),
+        ("LAG - min(max(LAG - 1, 0), max(lro, 1) - min(lro, 1))", 1),
+        ("LAG - min(max(LAG - 1, 0), lro - min(lro, 1))", 3),
+        ("LAG - LAG / 1000", 3),
+    ] {
+        let rule = text.replace("LAG", &format!("({MIRROR})"));
+        Lab::new()
+            .run(&["check", "mirror-lag", "--rule", &rule, "--strict"])
+            .code(code);
+    }
+
+    let line =
+        format!("isrlab check share-lag --rule 'max({SHARE}, 0)' --condition no-fault --strict");
+    Lab::new().run_line(&line).code(0);
+}
+
+#[test]
+fn a_share_formula_reads_the_log_start_offset() {
+    let lab = Lab::new();
+    let rule =
+        "--rule 'end_offset - max(start_offset + delivery_complete_count, log_start_offset)'";
+
+    let check = format!("isrlab check share-lag {rule} --strict");
+    lab.run_line(&format!("{check} --condition no-fault"))
+        .code(3);
+    lab.run_line(&format!("{check} --condition deletion --property exact"))
+        .code(0)
+        .out_has("offset 1, and reports");
+
+    lab.run_line(&format!(
+        "isrlab replay share-lag-moves-back {rule} --out o"
+    ))
+    .code(0);
+    let mut rows = lab.rows("o/lag.csv");
+    rows.retain(|row| row["formula"] == "custom" && !row["reported_records"].is_empty());
+    assert!(rows.iter().any(|row| row["log_start_offset"] == "13"));
+    for row in rows {
+        let get = |column: &str| row[column].parse::<i64>().unwrap();
+        let finished = get("start_offset") + get("delivery_complete_count");
+        let lag = get("end_offset") - finished.max(get("log_start_offset"));
+        assert_eq!(get("reported_records"), lag, "{row:?}");
+    }
+}

@@ -178,7 +178,7 @@ fn a_bound_alone_expects_only_the_documented_violations() {
         ("isr --followers 1", "pre-4485"),
         ("replication --replicas 2 --records 1", "truncate-to-hw"),
         ("mirror-lag --records 1", "proposed-14112"),
-        ("share-lag --records 1", "kip-1226"),
+        ("share-lag --records 1", "end-minus-start"),
         ("timestamps --max-clock 1", "kafka-0.10"),
         (
             "cluster --min-isr 1 --lag-timeouts 2 --records 2 --delays 4",

@@ -79,7 +79,7 @@ pub(super) fn violated_in(table: &[ExpectedResult], model: &str) -> Vec<String> 
 
 /// Whether the table has a violation of the property in a model with the same profile, and with no kind of fault
 /// that `model` lacks. Their sizes may differ.
-pub(super) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
+pub(crate) fn is_documented(table: &[ExpectedResult], model: &str, property: &str) -> bool {
     let own = features(model).collect_vec();
     // A shared budget allows each kind of fault that the name does not exclude.
     let is_shared = own.iter().any(|it| it == "fault in all");

@@ -45,7 +45,7 @@ pub struct Check {
 pub(crate) enum Models {
     /// Builds the models, in the order of the results.
     Listed(fn(&Values) -> Result<Vec<StateSpace>, CheckError>),
-    /// Derives each model from an analysis, and searches it with stateright.
+    /// Runs its own searches with stateright, and analyses the models before or after them.
     Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
 }
 
@@ -91,6 +91,21 @@ impl Request {
         self.gate
             .validate(&names)
             .map_err(|error| CheckError::Invalid(error.to_string()))
+    }
+
+    /// Checks its names against the properties of `spaces`, and those that `table` has for this `check`.
+    pub(crate) fn validate_for(
+        &self,
+        check: &str,
+        spaces: &[StateSpace],
+        table: &[ExpectedResult],
+    ) -> Result<(), CheckError> {
+        let properties = spaces.iter().flat_map(|space| &space.checker.properties);
+        let rows = table.iter().filter(|row| row.model.starts_with(check));
+        self.validate(
+            properties.map(|info| info.name).unique().collect(),
+            rows.map(|row| row.property.as_str()),
+        )
     }
 
     /// Whether the gate excuses a violation of this guarantee.
@@ -150,13 +165,8 @@ impl Check {
             Models::Derived(derive_and_search) => derive_and_search(search, &mut results)?,
             Models::Listed(models) => {
                 let spaces = models(values).map_err(|error| values.restore_argument(error))?;
-                let properties = spaces.iter().flat_map(|space| &space.checker.properties);
                 let table = table();
-                let rows = table.iter().filter(|row| row.model.starts_with(self.name));
-                request.validate(
-                    properties.map(|info| info.name).unique().collect(),
-                    rows.map(|row| row.property.as_str()),
-                )?;
+                request.validate_for(self.name, &spaces, &table)?;
                 results.add(&spaces, search.run(&spaces, &table));
                 results.sentences = summary::sentences(&results);
             }
@@ -188,8 +198,6 @@ pub(crate) struct StateSpace {
     pub(crate) subject: String,
     /// The definition of the profile.
     pub(crate) about: Option<String>,
-    /// An earlier profile whose guarantees this one must keep. Only the violations of that one are expected.
-    pub(crate) held_to: Option<&'static str>,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<String>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
@@ -208,7 +216,6 @@ impl StateSpace {
             profile: profile.to_owned(),
             subject: profile.to_owned(),
             about: None,
-            held_to: None,
             condition: None,
             when: String::new(),
             stops_at_documented: false,

@@ -110,6 +110,9 @@ pub struct Cell {
     /// Whether `models/expected` has this violation, possibly within other bounds.
     #[serde(skip)]
     pub(crate) is_documented: bool,
+    /// Whether a violation is expected even under a selected profile, as one that the recommended formula shares.
+    #[serde(skip)]
+    pub(crate) is_excused: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
     pub(crate) when: String,
@@ -142,6 +145,7 @@ impl Cell {
             verdict: property.verdict,
             fails: false,
             is_documented: false,
+            is_excused: false,
             value: None,
             counterexample_states: property.counterexample_states(),
             comparison,
@@ -236,7 +240,7 @@ impl Results {
     }
 
     /// Adds a report for each state space, and compares them with the expected results.
-    pub(super) fn add(&mut self, spaces: &[StateSpace], reports: Vec<Report>) {
+    pub(crate) fn add(&mut self, spaces: &[StateSpace], reports: Vec<Report>) {
         let table = table();
         let mut seen = BTreeSet::new();
         for (space, report) in spaces.iter().zip(reports) {
@@ -246,15 +250,7 @@ impl Results {
                 if !seen.insert((&space.profile, report.bound.clone(), property.name.clone())) {
                     continue;
                 }
-                let is_documented = match space.held_to {
-                    None => is_documented(&table, &report.model, &property.name),
-                    Some(profile) => self.matrix.iter().any(|it| {
-                        (&*it.profile, &it.condition, &it.property)
-                            == (profile, &space.condition, &property.name)
-                            && it.is_documented
-                            && it.verdict != Verdict::Holds
-                    }),
-                };
+                let is_documented = is_documented(&table, &report.model, &property.name);
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
                 self.matrix.push(Cell {
@@ -388,7 +384,8 @@ impl Results {
             PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
             PropertyKind::Probe => CheckKind::Probe,
         };
-        let is_expected = self.expects_documented && cell.is_documented && !is_changed;
+        let is_known = cell.is_excused || self.expects_documented && cell.is_documented;
+        let is_expected = is_known && !is_changed;
         let statement = self.property(cell).statement.as_str();
         let (status, evidence) = match cell.verdict {
             Verdict::Violated if is_expected || kind != CheckKind::Guarantee => {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use isrlab_checker::{Limits, Report, StopReason, free_memory, release_memory};
 use itertools::Itertools;
 
+use super::budget::Budget;
 use super::expected::{ExpectedResult, violated_in};
 use super::{Request, StateSpace};
 
@@ -109,6 +110,11 @@ impl<'a> Search<'a> {
             }
         }
         results
+    }
+
+    /// Returns the limits for work that follows the searches.
+    pub(crate) fn remaining_budget(&self) -> Budget<'static> {
+        Budget::new(&self.request.limits.remaining(self.started), None)
     }
 
     fn threads(&self) -> usize {

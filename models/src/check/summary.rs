@@ -21,7 +21,7 @@ const MONOTONE: [&str; 2] = [
 ];
 
 /// Returns a sentence for each property, with lag monotonicity first.
-pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
+pub(crate) fn sentences(results: &Results) -> Vec<Sentence> {
     let result = |first: &Cell| {
         let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
             (&cell.property, &cell.profile, &cell.condition)
@@ -232,7 +232,11 @@ pub(crate) fn set_summary(results: &mut Results, summary: Vec<String>) {
         0
     };
     results.summary.splice(at..at, summary);
+    set_common_limits(results);
+}
 
+/// States the bounds that all searches have in common.
+pub(crate) fn set_common_limits(results: &mut Results) {
     let bounds = results
         .reports
         .iter()

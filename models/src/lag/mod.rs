@@ -1,15 +1,18 @@
 //! The parts that the models of a mirror's lag and of a share group's lag have in common.
 
+mod coverage;
 mod rises;
+mod search;
 mod selection;
 mod summary;
 
 use std::sync::Arc;
 
 use isrlab_checker::Describe;
-use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
+use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
-pub(crate) use selection::{SET, condition_parameter, rule_parameter, state_spaces};
+pub(crate) use search::search_all;
+pub(crate) use selection::{SET, condition_parameter, rule_parameter};
 pub(crate) use summary::summarize;
 
 use crate::error::CheckError;
@@ -41,9 +44,9 @@ pub(crate) trait LagModel: Describe {
     const READER: ReaderKind;
     /// In the order of the results.
     const PROFILES: &[Self::Profile];
-    /// The profiles that are checked without `--profile` or `--all`.
+    /// The profiles that are checked without `--profile`, `--rule` or `--all`.
     const DEFAULT_PROFILES: &[Self::Profile];
-    /// The user's formulas get the inputs of this profile, and must keep its guarantees.
+    /// The user's formulas get the inputs of this profile. Each selected formula must keep its guarantees.
     const RECOMMENDED: Self::Profile;
     /// A sentence on how the recommended formula, and so the user's, must read its inputs.
     const PROVISO: &str;
@@ -66,4 +69,7 @@ pub(crate) trait LagModel: Describe {
         own: Option<Arc<OwnFormula>>,
         constants: Self::Constants,
     ) -> Self;
+
+    /// Returns the inputs of the user's formula, if it computes a lag in the `state` that `action` has led to.
+    fn inputs_after(&self, action: &Self::Action, state: &Self::State) -> Option<LagInputs>;
 }

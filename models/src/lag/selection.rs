@@ -22,7 +22,9 @@ pub(crate) const SET: Parameter = Parameter::names(
 .any_text("KEY=VALUE");
 
 pub(crate) const fn rule_parameter(about: &'static str) -> Parameter {
-    Parameter::names("rule", Vec::new, about).any_text("FILE|EXPRESSION")
+    Parameter::names("rule", Vec::new, about)
+        .any_text("FILE|EXPRESSION")
+        .selects_subject()
 }
 
 pub(crate) const fn condition_parameter<M: LagModel>() -> Parameter {
@@ -60,9 +62,10 @@ fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckEr
             .filter(|it| it.is_default || values.is_given("all"));
         names.push(NO_FAULT);
         names.extend(faults.map(|fault| fault.name));
-    } else if values.is_given("rule") && values.expects_documented() {
-        // A fault that breaks the recommended formula would excuse any error of the user's.
-        names.insert(0, NO_FAULT);
+    } else if !values.expects_documented() {
+        // A fault that breaks the recommended formula would excuse any error of the selected one.
+        // This comes last, so that counterexamples with the requested faults come first.
+        names.push(NO_FAULT);
     }
     names.into_iter().map(parse_condition::<M>).collect()
 }
@@ -83,46 +86,110 @@ fn own_formulas<M: LagModel>(values: &Values) -> Result<Vec<Arc<OwnFormula>>, Ch
     Ok(formulas)
 }
 
-/// Returns a model for each selected condition and formula.
-pub(crate) fn state_spaces<M: LagModel>(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
-    let no_fault = M::no_fault(values)?;
-    let profiles = values.chosen_or("profile", M::PROFILES, M::name_of, |it| {
-        M::DEFAULT_PROFILES.contains(it)
-    });
-    let formulas = own_formulas::<M>(values)?;
-    let name_of = |faults: &Condition<M>| faults.iter().map(|it| it.name).join("+");
-    let mut spaces = Vec::new();
-    for faults in conditions::<M>(values)?.into_iter().unique_by(name_of) {
-        let mut constants = no_fault;
-        for fault in &faults {
+/// The formulas and conditions of one check.
+pub(super) struct Selection<M: LagModel> {
+    pub profiles: Vec<M::Profile>,
+    pub formulas: Vec<Arc<OwnFormula>>,
+    pub cases: Vec<Case<M>>,
+}
+
+impl<M: LagModel> Selection<M> {
+    /// Reads the arguments. Fails if a bound, a formula or a condition is invalid.
+    pub(super) fn new(values: &Values) -> Result<Self, CheckError> {
+        let no_fault = M::no_fault(values)?;
+        let formulas = own_formulas::<M>(values)?;
+
+        // `--rule` replaces the default profiles, as `--profile` does.
+        let profiles = if formulas.is_empty() || values.is_given("profile") {
+            let is_default = |profile: &M::Profile| M::DEFAULT_PROFILES.contains(profile);
+            values.chosen_or("profile", M::PROFILES, M::name_of, is_default)
+        } else {
+            Vec::new()
+        };
+
+        let cases = conditions::<M>(values)?
+            .iter()
+            .map(|faults| Case::new(faults, no_fault))
+            .unique_by(|case| case.name.clone())
+            .collect();
+        Ok(Self {
+            profiles,
+            formulas,
+            cases,
+        })
+    }
+
+    /// Returns a model for each condition and formula, in the order of the results.
+    pub(super) fn state_spaces(&self) -> Vec<StateSpace> {
+        let mut spaces = Vec::new();
+        for case in &self.cases {
+            spaces.extend(self.profiles.iter().map(|&profile| case.built_in(profile)));
+            spaces.extend(self.formulas.iter().map(|formula| case.own(formula)));
+        }
+        spaces
+    }
+}
+
+/// A condition within the selected bound: one column of the results.
+pub(super) struct Case<M: LagModel> {
+    /// The value of `--condition` that selects it.
+    pub name: String,
+    /// Its phrase in the summary, such as "after a restart".
+    when: String,
+    pub constants: M::Constants,
+}
+
+impl<M: LagModel> Case<M> {
+    fn new(faults: &Condition<M>, mut constants: M::Constants) -> Self {
+        for fault in faults {
             (fault.allow)(&mut constants);
         }
-        let (name, when) = match faults[..] {
-            [] => (NO_FAULT.to_owned(), NO_FAULTS.to_owned()),
-            [fault] => (fault.name.to_owned(), fault.when.to_owned()),
-            _ => (name_of(&faults), format!("with {}", name_of(&faults))),
+
+        let name = match faults[..] {
+            [] => NO_FAULT.to_owned(),
+            _ => faults.iter().map(|fault| fault.name).join("+"),
         };
-        let built_in = profiles.iter().map(|&profile| StateSpace {
-            about: Some(M::about(profile)),
-            ..StateSpace::new(M::name_of(profile), M::build(profile, None, constants))
-        });
-        let recommended = M::name_of(M::RECOMMENDED);
-        let own = formulas.iter().map(|own| StateSpace {
-            about: Some(format!(
-                "{}. Your formula, with the inputs of {recommended}.",
-                own.text
-            )),
-            held_to: Some(recommended),
-            ..StateSpace::new(
-                &own.name,
-                M::build(M::RECOMMENDED, Some(Arc::clone(own)), constants),
-            )
-        });
-        spaces.extend(built_in.chain(own).map(|space| StateSpace {
-            condition: Some(name.clone()),
-            when: when.clone(),
-            ..space
-        }));
+        let when = match faults[..] {
+            [] => NO_FAULTS.to_owned(),
+            [fault] => fault.when.to_owned(),
+            _ => format!("with {name}"),
+        };
+        Self {
+            name,
+            when,
+            constants,
+        }
     }
-    Ok(spaces)
+
+    pub(super) fn has_faults(&self) -> bool {
+        self.name != NO_FAULT
+    }
+
+    pub(super) fn model_of(&self, formula: &Arc<OwnFormula>) -> M {
+        M::build(M::RECOMMENDED, Some(Arc::clone(formula)), self.constants)
+    }
+
+    pub(super) fn built_in(&self, profile: M::Profile) -> StateSpace {
+        let model = M::build(profile, None, self.constants);
+        self.state_space(M::name_of(profile), M::about(profile), model)
+    }
+
+    fn own(&self, formula: &Arc<OwnFormula>) -> StateSpace {
+        let recommended = M::name_of(M::RECOMMENDED);
+        let about = format!(
+            "{}. Your formula, with the inputs of {recommended}. {}",
+            formula.text,
+            M::PROVISO
+        );
+        self.state_space(&formula.name, about, self.model_of(formula))
+    }
+
+    fn state_space(&self, name: &str, about: String, model: M) -> StateSpace {
+        StateSpace {
+            about: Some(about),
+            condition: Some(self.name.clone()),
+            when: self.when.clone(),
+            ..StateSpace::new(name, model)
+        }
+    }
 }

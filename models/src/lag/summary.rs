@@ -7,7 +7,7 @@ use itertools::Itertools;
 
 use super::LagModel;
 use super::rises::{MONOTONE, RISE_IS_REAL};
-use crate::check::summary::{NO_FAULTS, set_summary};
+use crate::check::summary::{NO_FAULTS, set_common_limits, set_summary};
 use crate::check::{Cell, Results};
 use crate::text::listed;
 
@@ -127,27 +127,46 @@ fn flaws(search: Search<'_>) -> Option<String> {
     )
 }
 
-/// Says whether the user's formula keeps the guarantees of the recommended one. `None` if that is open.
-fn comparison(own: &[Search<'_>], recommended: &[Search<'_>]) -> Option<String> {
-    let (name, other) = (own.first()?.profile, recommended.first()?.profile);
-    let pairs = own
-        .iter()
-        .zip(recommended)
-        .flat_map(|(a, b)| a.guarantees().zip(b.guarantees()));
-    let verdicts = pairs.map(|(a, b)| (a.verdict, b.verdict)).collect_vec();
-    if verdicts.contains(&(Verdict::Violated, Verdict::Holds)) {
-        return Some(format!("{name} breaks a guarantee that {other} keeps."));
+/// Says why each selected formula fails or passes. The failures come first.
+fn verdicts<M: LagModel>(results: &Results) -> Vec<String> {
+    let recommended = M::name_of(M::RECOMMENDED);
+    let mut failures = Vec::new();
+    let mut passes = Vec::new();
+
+    for name in results.matrix.iter().map(|cell| &*cell.profile).unique() {
+        let violated = |matches: &dyn Fn(&Cell) -> bool| {
+            let cells = searches(results, name)
+                .into_iter()
+                .flat_map(Search::guarantees);
+            let cells = cells.filter(|cell| cell.verdict == Verdict::Violated && matches(cell));
+            let properties = cells.map(|cell| &*cell.property).unique().collect_vec();
+            (!properties.is_empty()).then(|| listed(&properties, "and"))
+        };
+
+        if let Some(required) = violated(&|cell| results.gate.requires(&cell.property)) {
+            failures.push(format!("{name} violates {required}, which you require."));
+        }
+        if let Some(broken) = violated(&|cell| cell.fails && !results.gate.requires(&cell.property))
+        {
+            failures.push(format!(
+                "{name} violates {broken} where the recommended formula, {recommended}, does not."
+            ));
+        }
+        if violated(&|cell| cell.fails).is_some() || results.reached_limit().is_some() {
+            continue;
+        }
+
+        passes.push(if let Some(allowed) = violated(&|cell| !cell.is_excused) {
+            format!("Violated by {name}, but allowed: {allowed}.")
+        } else if violated(&|_| true).is_none() {
+            format!("{name} violates no guarantee, within the limits of the search.")
+        } else if name == recommended {
+            format!("{name} is the recommended formula. It violates guarantees only after faults.")
+        } else {
+            format!("{name} violates guarantees only where the recommended formula, {recommended}, does too. The search has few records; --records N tries more.")
+        });
     }
-    let keeps = |it: &_| {
-        matches!(
-            it,
-            (Verdict::Holds, _) | (_, Verdict::Violated | Verdict::NotTested)
-        )
-    };
-    verdicts
-        .iter()
-        .all(keeps)
-        .then(|| format!("{name} keeps every guarantee that {other} keeps, with the few records of this search. --records N tries more."))
+    [failures, passes].concat()
 }
 
 /// Recommends a formula that keeps every guarantee without faults, and says what faults do to it.
@@ -187,20 +206,13 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
         .map(|it| &*it.profile)
         .unique()
         .collect_vec();
-    let is_own = |name: &str| M::PROFILES.iter().all(|&it| M::name_of(it) != name);
-    if results.expects_documented && profiles.iter().any(|it| is_own(it)) {
-        profiles.retain(|it| is_own(it));
-    }
     let without_faults = |profile| {
         searches(results, profile)
             .into_iter()
             .find(|it| it.when == NO_FAULTS)
     };
 
-    let own = profiles.iter().filter(|it| is_own(it));
-    let mut lines = own
-        .filter_map(|it| comparison(&searches(results, it), &of_recommended))
-        .collect_vec();
+    let mut lines = Vec::new();
     let is_recommended = results.expects_documented
         && profiles.contains(&recommended)
         && without_faults(recommended)
@@ -219,7 +231,7 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
     lines.extend(profiles.iter().filter_map(|it| flaws(without_faults(it)?)));
     for profile in profiles {
         // The table has the results of the profiles that the user has not asked for.
-        if profile == recommended || is_own(profile) || !results.expects_documented {
+        if profile == recommended || !results.expects_documented {
             let searches = searches(results, profile);
             lines.extend(monotonicity(profile, &searches));
             if without_faults(profile).and_then(flaws).is_none() {
@@ -233,7 +245,13 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
 /// Sets the summary, and defines the terms and conditions that the results use.
 pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
     let answer = answer::<M>(results);
-    set_summary(results, answer);
+    if results.expects_documented {
+        set_summary(results, answer);
+    } else {
+        results.summary = [verdicts::<M>(results), answer].concat();
+        set_common_limits(results);
+    }
+
     results.profile_noun = "formula";
     let terms = [
         M::INPUTS,

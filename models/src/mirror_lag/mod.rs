@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
+use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_sim::protocol::mirror::MirrorFormula;
 
 use crate::check::{Check, Models};
@@ -22,6 +22,7 @@ mod model;
 mod state;
 
 pub use constants::{MirrorConstants, MirrorProfile};
+use model::MirrorAction;
 pub use model::MirrorLag;
 
 pub(crate) static CHECK: Check = Check {
@@ -35,9 +36,7 @@ pub(crate) static CHECK: Check = Check {
             "Check only this formula; repeatable. Released Kafka offers `flushed`, and the others \
              are proposals [default: proposed-14112, corrected-14112, flushed]",
         ),
-        lag::rule_parameter(
-            "Also check your own formula, such as 'end_offset - lro - 1'; repeatable",
-        ),
+        lag::rule_parameter("Check your own formula, such as 'end_offset - lro - 1'; repeatable"),
         lag::SET,
         lag::condition_parameter::<MirrorLag>(),
         Parameter::flag(
@@ -47,7 +46,7 @@ pub(crate) static CHECK: Check = Check {
         .keeps_survey(),
         Parameter::number("records", 3, "Number of records produced"),
     ],
-    models: Models::Listed(lag::state_spaces::<MirrorLag>),
+    models: Models::Derived(lag::search_all::<MirrorLag>),
     summarize: |results| {
         results.secondary = &[
             "never-negative",
@@ -136,5 +135,14 @@ impl LagModel for MirrorLag {
             own,
             constants,
         }
+    }
+
+    fn inputs_after(&self, action: &MirrorAction, state: &Self::State) -> Option<LagInputs> {
+        let is_computed = matches!(action, MirrorAction::PollReturns { .. }) && state.lag.is_some();
+        is_computed.then(|| LagInputs {
+            end_offset: state.leo,
+            lro: state.lro,
+            ..LagInputs::default()
+        })
     }
 }

@@ -2,6 +2,7 @@
 
 use isrlab_checker::Describe;
 use isrlab_checker::trace::{Value, Variable};
+use isrlab_sim::protocol::formula::LagInput;
 use isrlab_sim::protocol::share::RecordState;
 use stateright::Model;
 
@@ -115,6 +116,10 @@ impl Describe for ShareLag {
         let summary = summary_text(&to);
         let write = from.writes.first().map_or(String::new(), write_text);
         let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
+        let mut own_inputs = self.own.iter().flat_map(|own| own.expression.quantities());
+        if own_inputs.any(|input| input == LagInput::LogStartOffset) {
+            readings[1] += &format!(" and log start offset {}", from.log_start);
+        }
         if self.profile == ShareProfile::EndFirst {
             readings.reverse();
         }

@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use isrlab_sim::protocol::formula::{OwnFormula, ReaderKind};
+use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 
 use crate::check::{Check, Models};
 use crate::error::CheckError;
@@ -41,7 +41,7 @@ pub(crate) static CHECK: Check = Check {
         )
         .covering(ShareProfile::covering),
         lag::rule_parameter(
-            "Also check your own formula, such as 'end_offset - start_offset'; repeatable",
+            "Check your own formula, such as 'end_offset - start_offset'; repeatable",
         ),
         lag::SET,
         lag::condition_parameter::<ShareLag>(),
@@ -58,7 +58,7 @@ pub(crate) static CHECK: Check = Check {
             "Maximum deliveries of a record (group.share.delivery.count.limit)",
         ),
     ],
-    models: Models::Listed(lag::state_spaces::<ShareLag>),
+    models: Models::Derived(lag::search_all::<ShareLag>),
     summarize: |results| {
         results.secondary = &[
             "exact",
@@ -148,5 +148,9 @@ impl LagModel for ShareLag {
             own,
             constants,
         }
+    }
+
+    fn inputs_after(&self, _: &ShareAction, state: &Self::State) -> Option<LagInputs> {
+        self.report(state).and(self.inputs(state))
     }
 }

@@ -329,7 +329,12 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
         Mark::Warning
             if has_violation && check.expects_documented && check.gate.allow.is_empty() =>
         {
-            "Passed with a warning (!): these violations are known. With --profile, they fail the command."
+            match check.profile_noun {
+                "formula" => "Passed with a warning (!): these violations are known.",
+                _ => {
+                    "Passed with a warning (!): these violations are known. With --profile, they fail the command."
+                }
+            }
         }
         Mark::Warning => "Passed with a warning (!).",
         Mark::Failed => "Failed.",

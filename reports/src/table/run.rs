@@ -251,6 +251,8 @@ struct LagRow<'a> {
     start_offset: Option<i64>,
     /// A share group's finished records from that start offset on.
     delivery_complete_count: Option<i64>,
+    /// For a share group, the log start offset, as read together with the end offset.
+    log_start_offset: Option<i64>,
 }
 
 /// One row is one network card, disk or link between racks since the previous sample.
@@ -339,6 +341,7 @@ pub(crate) fn write_event(
             lro: lag.inputs.lro,
             start_offset: lag.inputs.start_offset,
             delivery_complete_count: lag.inputs.delivery_complete_count,
+            log_start_offset: lag.inputs.log_start_offset,
         }),
         Event::Utilisation(used) => rows.push(UtilisationRow {
             time_ms,

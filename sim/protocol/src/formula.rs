@@ -37,7 +37,12 @@ impl ReaderKind {
         use LagInput::*;
         match self {
             Self::Mirror => &[EndOffset, Lro],
-            Self::ShareGroup => &[EndOffset, StartOffset, DeliveryCompleteCount],
+            Self::ShareGroup => &[
+                EndOffset,
+                StartOffset,
+                DeliveryCompleteCount,
+                LogStartOffset,
+            ],
         }
     }
 }
@@ -49,6 +54,7 @@ crate::quantities! {
         Lro, "lro", Offset, "Mirror: the source offset of the last record that the target has acknowledged.";
         StartOffset, "start_offset", Offset, "Share group: the start offset that the share coordinator has stored. All records below it are finished.";
         DeliveryCompleteCount, "delivery_complete_count", Records, "Share group: the stored number of finished records from the start offset on.";
+        LogStartOffset, "log_start_offset", Offset, "Share group: the offset below which the partition's records are deleted. It is read together with the end offset.";
     }
 }
 
@@ -64,6 +70,8 @@ pub struct LagInputs {
     pub start_offset: Option<Offset>,
     /// See [`LagInput::DeliveryCompleteCount`].
     pub delivery_complete_count: Option<i64>,
+    /// See [`LagInput::LogStartOffset`].
+    pub log_start_offset: Option<Offset>,
 }
 
 impl LagInputs {
@@ -74,6 +82,7 @@ impl LagInputs {
             LagInput::Lro => self.lro,
             LagInput::StartOffset => self.start_offset,
             LagInput::DeliveryCompleteCount => self.delivery_complete_count,
+            LagInput::LogStartOffset => self.log_start_offset,
         }
     }
 }

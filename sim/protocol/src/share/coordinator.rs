@@ -49,7 +49,7 @@ pub fn share_offset(
 }
 
 impl LagInputs {
-    /// Returns the inputs that the group coordinator has after its two reads.
+    /// Returns the inputs that the group coordinator has after its two reads. Kafka does not read the log start offset.
     pub fn of_share(summary: &StateSummary, end_offset: Offset) -> Self {
         let (start, count) = (summary.start_offset, summary.delivery_complete_count);
         LagInputs {
@@ -57,6 +57,7 @@ impl LagInputs {
             lro: None,
             start_offset: (start != UNINITIALIZED_OFFSET).then_some(start),
             delivery_complete_count: (count != UNKNOWN_COUNT).then_some(count),
+            log_start_offset: None,
         }
     }
 }

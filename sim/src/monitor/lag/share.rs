@@ -276,7 +276,10 @@ impl ShareRecord {
     /// Computes the lag from `summary` by each formula, and counts and checks it.
     fn check_lags(&mut self, summary: StateSummary, state: ShareView<'_>, judge: &mut Judge<'_>) {
         let (end, defect) = (state.high_watermark, self.offset_defect());
-        let inputs = LagInputs::of_share(&summary, end);
+        let inputs = LagInputs {
+            log_start_offset: Some(state.log_start),
+            ..LagInputs::of_share(&summary, end)
+        };
         let backlog = backlog_below(state, end);
         let setbacks = self.setbacks + self.excuses.rewinds();
         let is_current = self.writes_in_flight == 0 && summary == state.persisted;

@@ -1,0 +1,203 @@
+//! Finds the parts of the user's formula that a model is too small to test.
+//!
+//! With three records, `min(end_offset - lro - 1, 1000)` always equals its first operand. So the search has only
+//! tested a simpler formula. A part is *never tested* if such a simplification is right for all inputs in the
+//! searches, but wrong for other possible inputs. `max(end_offset - lro - 1, 0)` is tested, because its
+//! simplification is right for all of them.
+
+use std::collections::VecDeque;
+
+use ahash::{AHashSet, RandomState};
+use isrlab_checker::StopReason;
+use isrlab_sim::protocol::expression::{Expression, Operator};
+use isrlab_sim::protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};
+use itertools::{Itertools, iproduct};
+
+use super::LagModel;
+use crate::check::budget::Budget;
+
+type Part = Expression<LagInput>;
+
+/// The distances between two offsets that are tried, in records. No real log is longer than the last.
+const DISTANCES: [i64; 10] = [
+    0,
+    1,
+    2,
+    3,
+    10,
+    1_000,
+    10_i64.pow(6),
+    10_i64.pow(9),
+    10_i64.pow(12),
+    10_i64.pow(15),
+];
+
+/// Names each part of `formula` that none of its `models` tests. Fails if the budget ends.
+pub(super) fn untested<M: LagModel>(
+    formula: &OwnFormula,
+    models: &[M],
+    budget: &Budget<'_>,
+) -> Result<Vec<String>, StopReason> {
+    if formula
+        .expression
+        .parts()
+        .all(|part| nonlinear_operands(part).is_none())
+    {
+        return Ok(Vec::new());
+    }
+
+    let possible = possible_inputs(M::READER);
+    let mut searched = Vec::new();
+    let mut names = Vec::new();
+    for model in models {
+        add_inputs(model, &mut searched, budget)?;
+
+        let describe = |part| {
+            let simpler = false_simplification(part, &searched, &possible)?;
+            Some(format!(
+                "\"{}\" in {} (always {simpler})",
+                text(part),
+                formula.name
+            ))
+        };
+        names = formula
+            .expression
+            .parts()
+            .filter_map(describe)
+            .unique()
+            .collect();
+        if names.is_empty() && !searched.is_empty() {
+            break;
+        }
+    }
+    Ok(names)
+}
+
+/// Returns the operands of a `min`, `max` or division. The other operators treat small and large inputs alike.
+fn nonlinear_operands(part: &Part) -> Option<&[Part; 2]> {
+    match part {
+        Part::Binary(Operator::Min | Operator::Max | Operator::Divide, operands) => Some(operands),
+        _ => None,
+    }
+}
+
+/// Returns the constant or operand that equals `part` for all `searched` inputs, but not for all `possible` ones.
+fn false_simplification(
+    part: &Part,
+    searched: &[LagInputs],
+    possible: &[LagInputs],
+) -> Option<String> {
+    let [left, right] = nonlinear_operands(part)?;
+    let constant = Part::Constant(value(part, searched.first()?), part.unit()?);
+
+    let is_false = |simpler: &&Part| {
+        let agrees = |inputs| value(part, inputs) == value(simpler, inputs);
+        searched.iter().all(agrees) && !possible.iter().all(agrees)
+    };
+    [&constant, left, right]
+        .into_iter()
+        .find(is_false)
+        .map(text)
+}
+
+fn value(part: &Part, inputs: &LagInputs) -> i64 {
+    part.evaluate(&|input| inputs.get(input).expect("a lag was computed from it"))
+}
+
+/// Repeats the steps of a model, and adds the distinct inputs from which it computes a lag.
+fn add_inputs<M: LagModel>(
+    model: &M,
+    searched: &mut Vec<LagInputs>,
+    budget: &Budget<'_>,
+) -> Result<(), StopReason> {
+    // Like stateright, this stores only a fingerprint of each visited state.
+    let hasher = RandomState::with_seeds(0, 0, 0, 0);
+    let mut visited = AHashSet::new();
+    let mut pending = VecDeque::from(model.init_states());
+    let mut actions = Vec::new();
+
+    while let Some(state) = pending.pop_front() {
+        model.actions(&state, &mut actions);
+        for action in actions.drain(..) {
+            let Some(next) = model.next_state(&state, action.clone()) else {
+                continue;
+            };
+            let inputs = model.inputs_after(&action, &next);
+            searched.extend(inputs.filter(|inputs| !searched.contains(inputs)));
+
+            if visited.insert(hasher.hash_one(&next)) {
+                budget.poll(visited.len())?;
+                pending.push_back(next);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns consistent inputs, with each combination of [`DISTANCES`] between their offsets.
+fn possible_inputs(reader: ReaderKind) -> Vec<LagInputs> {
+    let mut possible = Vec::new();
+    match reader {
+        ReaderKind::Mirror => {
+            for (lro, backlog) in iproduct!(DISTANCES, DISTANCES) {
+                possible.push(LagInputs {
+                    end_offset: Some(lro + 1 + backlog),
+                    lro: Some(lro),
+                    ..LagInputs::default()
+                });
+            }
+        }
+        ReaderKind::ShareGroup => {
+            for (start, count, backlog) in iproduct!(DISTANCES, DISTANCES, DISTANCES) {
+                let end = start + count + backlog;
+
+                // The log can start anywhere up to its end, also after the group's start offset.
+                let log_starts = iproduct!([0, start, start + count, end], DISTANCES)
+                    .flat_map(|(offset, distance)| [offset - distance, offset + distance])
+                    .filter(|offset| (0..=end).contains(offset));
+                possible.extend(log_starts.unique().map(|log_start| LagInputs {
+                    end_offset: Some(end),
+                    lro: None,
+                    start_offset: Some(start),
+                    delivery_complete_count: Some(count),
+                    log_start_offset: Some(log_start),
+                }));
+            }
+        }
+    }
+    possible
+}
+
+/// Writes a part in the syntax of formulas. Parameters appear as their values.
+fn text(part: &Part) -> String {
+    let operand_text = |operand, lowest_precedence| {
+        if precedence(operand) < lowest_precedence {
+            format!("({})", text(operand))
+        } else {
+            text(operand)
+        }
+    };
+
+    match part {
+        Part::Constant(value, _) => value.to_string(),
+        Part::Quantity(input) => input.to_string(),
+        Part::Not(operand) => format!("!({})", text(operand)),
+        Part::Binary(function @ (Operator::Min | Operator::Max), operands) => {
+            format!("{function}({})", operands.iter().map(text).join(", "))
+        }
+        Part::Binary(operator, operands) => {
+            let left = operand_text(&operands[0], precedence(part));
+            let right = operand_text(&operands[1], precedence(part) + 1);
+            format!("{left} {operator} {right}")
+        }
+    }
+}
+
+/// A part with a higher precedence binds more tightly.
+fn precedence(part: &Part) -> u8 {
+    match part {
+        Part::Binary(Operator::Add | Operator::Subtract, _) => 0,
+        Part::Binary(Operator::Multiply | Operator::Divide, _) => 1,
+        _ => 2,
+    }
+}
