@@ -98,6 +98,11 @@ impl Definitions {
         time.map(|time| time.0 as i64)
     }
 
+    /// Returns the `min.insync.replicas` of `--set`, if it is given.
+    pub(crate) fn min_isr(&self) -> Option<u32> {
+        self.settings.get("min.insync.replicas")
+    }
+
     /// Whether there is an ISR rule or a formula of the user.
     pub fn has_rules(&self) -> bool {
         !(self.rules.is_empty() && self.formulas.is_empty())

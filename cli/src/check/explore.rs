@@ -49,7 +49,10 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let title = &cell.checker.title;
     let mut report = results.report(cell).clone();
     // `check isr` derives a model with a single property for the Explorer, and has not searched that yet.
-    if report.model != *title && cell.verdict != Verdict::Inconclusive {
+    if report.model != *title && (cell.verdict != Verdict::Inconclusive || cell.is_unconfirmed) {
+        if !report.is_complete() {
+            request.limits.until_violated = vec![cell.checker.properties[0].name.to_owned()];
+        }
         report = cell.checker.run(&request.limits, &mut |_| ());
         // stateright only takes static names, so the user's invariant has a placeholder there.
         report.properties[0].name.clone_from(&cell.property);

@@ -166,7 +166,7 @@ fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
 fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) -> Option<String> {
     let cell = results
         .selected_cells()
-        .find(|cell| cell.verdict == Verdict::Violated)?;
+        .find(|cell| cell.verdict == Verdict::Violated || cell.is_unconfirmed)?;
     let profile = cell.profile.as_str();
     let mut command = format!("isrlab check {}", results.check);
     let mut parameters = args.check.parameters;

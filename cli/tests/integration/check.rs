@@ -138,7 +138,7 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
             "{check}: {out}"
         );
         assert!(
-            out.contains("stopped (max-states)") && !out.contains('✓'),
+            out.contains("stopped (max-states)") && !out.replace("A ✓ covers", "").contains('✓'),
             "{check}: {out}"
         );
     }

@@ -31,8 +31,6 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("proposed-4485", "rejoins-isr"),
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
-        ("equal-leo --reads 8", ""),
-        ("pre-4485 --reads 1", "no-flapping rejoins-isr stays-in-isr"),
         ("hybrid --rule hybrid --writes 1", "leaves-isr"),
         ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
         ("proposed-4485 --allow rejoins-isr", ""),
@@ -68,7 +66,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ),
         (
             "high.watermark.waits = 'false'\njoins = 'true'",
-            "g1 has-committed",
+            "earlier-commits g1 has-committed",
         ),
     ] {
         lab.write("mine.toml", rule);
@@ -94,19 +92,8 @@ fn a_new_leader_removes_a_follower_only_if_it_has_two() {
 }
 
 #[test]
-fn requiring_new_leader_gives_a_rule_file_two_followers() {
-    let lab = Lab::new();
-    lab.write("same.toml", "base = 'equal-leo'");
-    let line = format!("{PATIENT} --rule same.toml --start election --behaviour diligent");
-    lab.run_line(&line).code(0).out_has("✓ with 1 follower");
-    lab.run_line(&format!("{line} --require new-leader"))
-        .code(1)
-        .out_has("✗ with 2 followers");
-}
-
-#[test]
 fn an_untested_guarantee_is_not_green() {
-    for options in ["--start election", "--behaviour any"] {
+    for options in ["--start election --behaviour diligent", "--behaviour any"] {
         for (gate, expected) in [("", 0), ("--strict", 3), ("--require stays-in-isr", 3)] {
             let (code, out, _) = run(&format!(
                 "isr --profile post-4485 --followers 1 {options} {gate}"
@@ -140,7 +127,7 @@ fn counterexamples_are_stories() {
 #[test]
 fn bounds_follow_the_lag_time() {
     let out = run(
-        "isr --profile equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property g1-strict --verbose",
+        "isr --profile equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property leaves-isr --verbose",
     )
     .1;
     assert!(
@@ -167,8 +154,8 @@ fn an_own_rule_mixes_with_a_built_in_one() {
         "{PATIENT} {ESTABLISHED} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s"
     );
     (Lab::new().run_line(&line).code(0))
-        .out_has("✓ 10 s     ✓ 22.5 s")
-        .out_has("For rejoin-wait: Each run has only 1 follower");
+        .out_has("✓ 10 s ✓ 22.5 s")
+        .out_has("For rejoin-wait: The model has no controller");
 }
 
 #[test]
@@ -177,7 +164,7 @@ fn the_summary_says_what_the_model_leaves_out() {
     let lab = Lab::new();
     let out = lab.run_line(&line).code(0).out;
     assert!(
-        out.contains("only 1 follower") && !out.contains("Warning"),
+        out.contains("covers any number of followers") && !out.contains("Warning"),
         "{out}"
     );
     (lab.run_line(&format!("{line} --lag 4")).code(0))
@@ -185,7 +172,7 @@ fn the_summary_says_what_the_model_leaves_out() {
 }
 
 #[test]
-fn a_violation_with_limited_reads_replays() {
+fn a_violation_with_a_slow_follower_replays() {
     let lab = Lab::new();
     lab.write("part.toml", "joins = 'base || offset < previous_leo'");
     let options = "--start established --behaviour any --rule part.toml --save saved.toml";
@@ -298,8 +285,9 @@ fn only_a_rule_that_reads_the_minimum_may_stop_commits_below_it() {
         lab.write("mine.toml", format!("high.watermark.waits = '{waits}'"));
         let got = lab.run_line(&line).code(code);
         assert_eq!(
-            got.out
-                .contains("Under mine, the leader can stop commits forever"),
+            got.out.contains(
+                "Under mine, the leader can let a stopped or slow follower delay commits"
+            ),
             code == 1
         );
     }
@@ -354,7 +342,7 @@ fn a_comparison_with_one_value_is_not_tested() {
                 .out_has(named);
         }
     }
-    // Some of its comparisons are false only after an election, or with limited reads.
+    // Some of its comparisons are false only after an election, or with a slow follower.
     lab.run_line(&format!("{line} equal-leo --strict")).code(0);
 }
 
@@ -363,7 +351,7 @@ fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
     let lab = Lab::new();
     lab.write(
         "mine.toml",
-        "high.watermark.waits = 'base || since_fetch <= 15s'",
+        "high.watermark.waits = 'base || since_caught_up <= 15s'",
     );
     let line =
         format!("{PATIENT} --followers 1 --rule mine.toml --profile mine --profile equal-leo");
@@ -378,8 +366,12 @@ fn only_a_built_in_rule_promises_whom_the_high_watermark_waits_for() {
 fn a_search_that_cannot_test_commits_does_not_pass_them() {
     let lab = Lab::new();
     for (waits, options, code) in [
-        ("'true'", "--reads 8 --strict", 3),
-        ("'base || min_isr > 1'", "--require commits-resume", 3),
+        ("'true'", "--behaviour diligent --require commits-resume", 3),
+        (
+            "'base || min_isr > 1'",
+            "--set min.insync.replicas=3 --require commits-resume",
+            3,
+        ),
         ("'true'\nleaves = 'base && min_isr > 0'", "", 1),
     ] {
         lab.write("mine.toml", format!("high.watermark.waits = {waits}"));

@@ -282,6 +282,7 @@ fn a_part_is_untested_only_if_other_inputs_would_change_it() {
         ("LAG - min(max(LAG - 1, 0), max(lro, 1) - min(lro, 1))", 1),
         ("LAG - min(max(LAG - 1, 0), lro - min(lro, 1))", 3),
         ("LAG - LAG / 1000", 3),
+        ("(LAG * 9 + 9) / 10", 3),
     ] {
         let rule = text.replace("LAG", &format!("({MIRROR})"));
         Lab::new()

@@ -1,8 +1,8 @@
 //! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Budget, Graph, Schedule, Setting, Snapshot, Start, TimedEvent, Witness,
-    exact_bound, properties, scenario, verify,
+    Action, Behaviour, Budget, Focus, Graph, Schedule, Setting, Snapshot, Start, TimedEvent,
+    Witness, exact_bound, properties, scenario, verify,
 };
 use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::engine::SimTime;
@@ -15,7 +15,7 @@ use crate::counterexample::{parse, run};
 /// Compares the simulator's steps with a schedule.
 struct Follower<'a> {
     schedule: &'a Schedule,
-    /// The schedule does not cover the time in which the run settles.
+    /// The schedule does not cover the time in which the run settles, or a final election.
     end: SimTime,
     next: usize,
     differences: Vec<String>,
@@ -62,6 +62,8 @@ fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
     let cap = i64::from(setting.caught_up_cap());
     Snapshot {
         tick: wanted.tick,
+        mark: wanted.mark,
+        hidden_members: 0,
         log_end_offset: step.leader.log_end_offset(),
         high_watermark: step.leader.high_watermark(),
         isr: step.leader.isr(),
@@ -78,10 +80,8 @@ fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
 
 fn is_event(kind: StepKind, wanted: &TimedEvent) -> bool {
     match (kind, wanted.action) {
-        (StepKind::Appended { records }, Action::Append(wanted)) => records == i64::from(wanted),
-        (StepKind::Fetched { slot, .. }, Action::Fetch(wanted) | Action::Return(wanted)) => {
-            slot == usize::from(wanted)
-        }
+        (StepKind::Appended { .. }, Action::Append(_)) => true,
+        (StepKind::Fetched { slot, .. }, action) => action.fetcher() == Some(slot as u8),
         (StepKind::Checked, Action::Check) => true,
         _ => false,
     }
@@ -97,7 +97,13 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
     let expectations = ExpectationObserver::new(&read, profile);
     let mut follower = Follower {
         schedule: &schedule,
-        end: SimTime::ZERO + read.duration(),
+        end: read
+            .file()
+            .faults
+            .first()
+            .map_or(SimTime::ZERO + read.duration(), |election| {
+                SimTime::ZERO + election.at.0
+            }),
         next: 0,
         differences: Vec::new(),
         expectations,
@@ -125,11 +131,16 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
     let mut replayed = 0;
     for rule in IsrProfile::ALL {
         for start in Start::ALL {
-            for behaviour in [Behaviour::Diligent, Behaviour::Returning] {
+            for (behaviour, focus) in [
+                (Behaviour::Diligent, Focus::Membership),
+                (Behaviour::Returning, Focus::Membership),
+                (Behaviour::Any, Focus::RecordAge),
+            ] {
                 let setting = Setting {
                     followers,
                     start,
                     behaviour,
+                    focus,
                     tick_ms,
                     gap: lag / 2,
                     ..Setting::of(rule).with_lag(lag)

@@ -21,8 +21,10 @@ mod failover;
 mod folders;
 mod formulas;
 mod fuzz;
+mod generated_rules;
 mod guard;
 #[cfg(unix)]
+mod harmful_rules;
 mod hostile;
 mod interrupted;
 mod invariants;

@@ -25,11 +25,7 @@ fn the_commands_of_all_pages_parse() {
 
 #[test]
 fn the_readme_and_the_findings_on_the_isr_work() {
-    let mut reader = Reader::new(&[
-        ("isrlab check isr", "--junit survey.xml"),
-        // The first command covers two followers.
-        ("isrlab check isr --profile post-4485", "--followers 1"),
-    ]);
+    let mut reader = Reader::new(&[("isrlab check isr", "--junit survey.xml")]);
     reader.follow("README.md");
     reader.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
@@ -39,6 +35,7 @@ fn the_readme_and_the_findings_on_the_isr_work() {
     assert!(figure.contains(">proposed-4485, post-4485<"));
     reader.follow("docs/findings/isr.md");
     assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 55);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }

@@ -46,18 +46,27 @@ impl<'a> Budget<'a> {
         Ok(())
     }
 
-    /// As [`Budget::poll`], for a loop that has found this many `states`.
+    /// As [`Budget::poll`], and reports this many `states` as progress.
     pub(crate) fn poll_states(&self, step: usize, states: usize) -> Result<(), StopReason> {
         self.report(states as u64);
-        match self.limits.max_states {
-            Some(max_states) if states as u64 > max_states => Err(StopReason::MaxStates),
-            _ => self.poll(step),
-        }
+        self.poll(step)
     }
 
-    /// Searches a model with stateright, in the time that is left.
-    pub(crate) fn search(&self, model: &impl Describe) -> Report {
-        let limits = self.limits.remaining(self.started);
+    /// Returns the limit on the states of each phase.
+    pub(crate) fn max_states(&self) -> usize {
+        let limit = self
+            .limits
+            .max_states
+            .and_then(|states| states.try_into().ok());
+        limit.unwrap_or(usize::MAX)
+    }
+
+    /// Searches a model with stateright, in the time that is left. See [`Limits::until_violated`].
+    pub(crate) fn search(&self, model: &impl Describe, until_violated: Vec<String>) -> Report {
+        let limits = Limits {
+            until_violated,
+            ..self.limits.remaining(self.started)
+        };
         check(model, &limits, &mut |states| self.report(states))
     }
 

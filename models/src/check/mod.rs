@@ -12,7 +12,7 @@ pub(crate) mod summary;
 use std::sync::Arc;
 
 pub use expected::{Comparison, ExpectedResult, compare, table};
-use isrlab_checker::{Checker, Describe, Limits, PropertyKind, PropertyReport, Verdict};
+use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::{CheckKind, Finding, Gate};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
@@ -109,7 +109,7 @@ impl Request {
     }
 
     /// Whether the gate excuses a violation of this guarantee.
-    fn allows(&self, property: &str) -> bool {
+    pub(crate) fn allows(&self, property: &str) -> bool {
         self.gate.allows(&Finding {
             kind: CheckKind::Guarantee,
             property: property.to_owned(),
@@ -117,21 +117,19 @@ impl Request {
         })
     }
 
-    /// Whether the user asks for this counterexample: by the property's name, or else as one to a guarantee.
-    fn wants_counterexample(&self, property: &PropertyReport) -> bool {
-        let name = &property.name;
-        let is_wanted = if !self.properties.is_empty() {
-            self.properties.contains(name)
+    /// Whether the user asks for a counterexample to this property: by its name, or else because it is a guarantee.
+    pub(crate) fn wants_counterexample(&self, name: &str, kind: PropertyKind) -> bool {
+        if !self.properties.is_empty() {
+            self.properties.iter().any(|named| named == name)
         } else if !self.gate.require.is_empty() {
             self.gate.requires(name)
         } else {
-            self.kind_of(name, property.kind) == PropertyKind::Guarantee && !self.allows(name)
-        };
-        is_wanted && property.verdict == Verdict::Violated
+            self.kind_of(name, kind) == PropertyKind::Guarantee && !self.allows(name)
+        }
     }
 
     /// Returns the kind that a property has under this request.
-    fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
+    pub(crate) fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
         if self.gate.requires(property) || self.strict && kind == PropertyKind::AllowedLoss {
             PropertyKind::Guarantee
         } else {
@@ -171,6 +169,7 @@ impl Check {
                 results.sentences = summary::sentences(&results);
             }
         }
+        search.finish(&results.reports);
         results.finish(request);
         if !request.stops_at_counterexample {
             let warnings = results.summary.clone();

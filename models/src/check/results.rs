@@ -19,6 +19,9 @@ use super::summary::limits;
 use super::{Request, StateSpace};
 use crate::replay::ReplayError;
 
+/// The evidence of a cell with [`Cell::is_unconfirmed`].
+const UNCONFIRMED: &str = "a possible violation is not confirmed";
+
 /// The output of [`Check::run`](super::Check::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
 pub struct Results {
@@ -99,6 +102,9 @@ pub struct Cell {
     pub verdict: Verdict,
     /// Whether this result fails the check.
     pub fails: bool,
+    /// Whether the search found a violation that a real cluster may not have. The verdict is then `Inconclusive`.
+    #[serde(rename = "unconfirmed")]
+    pub is_unconfirmed: bool,
     /// The exact bound, for properties that are about one: a number or `unbounded`.
     pub value: Option<String>,
     /// The unit of a finite `value`: `ms` or `removals`.
@@ -110,7 +116,8 @@ pub struct Cell {
     /// Whether `models/expected` has this violation, possibly within other bounds.
     #[serde(skip)]
     pub(crate) is_documented: bool,
-    /// Whether a violation is expected even under a selected profile, as one that the recommended formula shares.
+    /// Whether a violation is expected even under a selected profile: the profile is older than the guarantee, or the
+    /// recommended formula shares the violation.
     #[serde(skip)]
     pub(crate) is_excused: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
@@ -144,6 +151,7 @@ impl Cell {
             kind: property.kind,
             verdict: property.verdict,
             fails: false,
+            is_unconfirmed: false,
             is_documented: false,
             is_excused: false,
             value: None,
@@ -189,6 +197,10 @@ pub struct ProfileResult {
     pub verdict: Verdict,
     /// A few words beside the mark, such as the exact bound. May be empty.
     pub detail: String,
+    /// If a property of `check isr` holds: the clusters that the result covers, such as `any number of followers`.
+    pub covers: Option<String>,
+    /// The ticket that excuses a violation, if the profile is older than this guarantee.
+    pub known_bug: Option<&'static str>,
 }
 
 impl Sentence {
@@ -206,6 +218,18 @@ impl Sentence {
             PropertyKind::Guarantee if !self.allowed && !is_survey => is_untested.any(identity),
             _ => is_untested.all(identity),
         }
+    }
+
+    /// As [`Sentence::profiles_with`], without the profiles that are older than the guarantee.
+    pub(crate) fn promising_profiles_with(&self, verdict: Verdict) -> Vec<&str> {
+        let results = self
+            .results
+            .iter()
+            .filter(|result| result.verdict == verdict && result.known_bug.is_none());
+        results
+            .map(|result| result.profile.as_str())
+            .unique()
+            .collect()
     }
 
     /// Returns the profiles that have this verdict under some condition.
@@ -336,13 +360,45 @@ impl Results {
         let gaps = gaps.filter(|_| !self.matrix.is_empty());
         let gaps =
             gaps.map(|(kind, name)| Check::new(kind, name, Status::NotTested, "never tested"));
+        let unconfirmed = self.unconfirmed().map(|cell| {
+            let name = format!(
+                "the violation of {} under {} is confirmed or refuted",
+                cell.property, cell.profile
+            );
+            let steps = self.trace(cell).map_or(UNCONFIRMED.to_owned(), &story);
+            let is_allowed = self
+                .sentences
+                .iter()
+                .any(|row| row.allowed && row.property == cell.property);
+            let status = if is_allowed {
+                Status::Allowed
+            } else {
+                Status::NotTested
+            };
+            Check::new(CheckKind::Premise, name, status, steps)
+        });
         results
             .chain(self.untested_requirements())
             .chain(
-                gaps.chain(stopped)
+                gaps.chain(unconfirmed)
+                    .chain(stopped)
                     .map(|check| CheckTotal::new(check, strict)),
             )
             .collect()
+    }
+
+    /// Returns the unconfirmed violations of guarantees: one for each guarantee and profile.
+    pub fn unconfirmed(&self) -> impl Iterator<Item = &Cell> {
+        let guarantees = self
+            .sentences
+            .iter()
+            .filter(|sentence| sentence.kind == PropertyKind::Guarantee);
+        let worst = guarantees
+            .flat_map(|sentence| &sentence.results)
+            .filter_map(|result| result.cell);
+        worst
+            .map(|index| &self.matrix[index])
+            .filter(|cell| cell.is_unconfirmed && !cell.is_excused)
     }
 
     /// Returns the first limit that stopped a search before it had its answer. The check is then incomplete.
@@ -356,7 +412,16 @@ impl Results {
         let mut totals = Vec::new();
         for profile in self.matrix.iter().map(|cell| &cell.profile).unique() {
             let cells = self.matrix.iter().filter(|cell| cell.profile == *profile);
-            let checks = cells.map(|cell| self.check_of(cell)).collect_vec();
+            // A property with an unconfirmed violation is undecided, even if it holds in other searches.
+            let is_doubted = |name: &String| {
+                cells
+                    .clone()
+                    .any(|cell| cell.is_unconfirmed && cell.property == *name)
+            };
+            let deciding = cells
+                .clone()
+                .filter(|cell| cell.is_unconfirmed || !is_doubted(&cell.property));
+            let checks = deciding.map(|cell| self.check_of(cell)).collect_vec();
             for check in self.gate.untested(checks.iter()) {
                 totals.push(CheckTotal {
                     profile: profile.clone(),
@@ -394,6 +459,7 @@ impl Results {
             Verdict::Violated => (Status::Violated, statement),
             Verdict::Holds => (Status::Held, ""),
             Verdict::NotTested => (Status::NotTested, ""),
+            Verdict::Inconclusive if cell.is_unconfirmed => (Status::NotTested, UNCONFIRMED),
             Verdict::Inconclusive => (Status::NotTested, "the search ended early"),
         };
         let mut check = Check::new(kind, &cell.property, status, evidence);
@@ -453,6 +519,7 @@ impl Results {
             let cell = &self.matrix[index];
             (
                 !cell.fails,
+                !(cell.is_unconfirmed && cell.kind == PropertyKind::Guarantee),
                 cell.verdict != Verdict::Violated,
                 cell.kind != PropertyKind::Guarantee,
             )

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
 
-use isrlab_checker::{Limits, Report, StopReason, free_memory, release_memory};
+use isrlab_checker::{Limits, Report, StopReason, Verdict, free_memory, release_memory};
 use itertools::Itertools;
 
 use super::budget::Budget;
@@ -19,11 +19,11 @@ const MEMORY_PER_SEARCH: u64 = 512 << 20;
 pub struct Progress {
     /// The number of `searches` that have ended. Only the last report counts all of them.
     pub finished: usize,
-    /// The total number. While searches that ran out of memory are repeated, only those count.
+    /// The number that is known so far. The result of one search can call for another.
     pub searches: usize,
     /// Distinct states, summed over the searches.
     pub states: u64,
-    /// Wall-clock time since these searches started.
+    /// Wall-clock time since the check started.
     pub elapsed: Duration,
 }
 
@@ -32,6 +32,8 @@ pub(crate) struct Search<'a> {
     pub request: &'a Request,
     on_progress: &'a mut dyn FnMut(Progress),
     started: Instant,
+    /// The number of states of each search that has ended, apart from those on the current threads.
+    finished: Vec<u64>,
 }
 
 impl<'a> Search<'a> {
@@ -40,13 +42,35 @@ impl<'a> Search<'a> {
             request,
             on_progress,
             started: Instant::now(),
+            finished: Vec::new(),
         }
     }
 
+    /// Counts these searches in the progress of the next ones.
+    pub(crate) fn set_finished<'r>(&mut self, reports: impl IntoIterator<Item = &'r Report>) {
+        self.finished = reports
+            .into_iter()
+            .map(|report| report.distinct_states)
+            .collect();
+    }
+
+    /// Reports the last progress, which agrees with the results.
+    pub(crate) fn finish(&mut self, reports: &[Report]) {
+        (self.on_progress)(Progress {
+            finished: reports.len(),
+            searches: reports.len(),
+            states: reports.iter().map(|report| report.distinct_states).sum(),
+            elapsed: self.started.elapsed(),
+        });
+    }
+
     /// Searches the models in parallel, with one thread each.
+    ///
+    /// With [`Request::stops_at_counterexample`], they run one at a time, and the last ones may get no report.
     pub(crate) fn run(&mut self, spaces: &[StateSpace], table: &[ExpectedResult]) -> Vec<Report> {
+        let request = self.request;
         // A property that the user names must be decided in every search.
-        let may_stop = self.request.properties.is_empty() && self.request.gate.require.is_empty();
+        let may_stop = request.properties.is_empty() && request.gate.require.is_empty();
         let search = |space: &StateSpace, limits: &Limits, states: &AtomicU64| {
             let mut limits = limits.clone();
             if may_stop && space.stops_at_documented {
@@ -56,21 +80,46 @@ impl<'a> Search<'a> {
                 .checker
                 .run(&limits, &mut |visited| states.store(visited, Relaxed))
         };
-        self.in_parallel(spaces, search, |report| Some(report))
+
+        // The searches for the user's formulas matter most, but do not come first.
+        if !request.stops_at_counterexample || !request.values.definitions.formulas.is_empty() {
+            return self.in_parallel(spaces, search, |report| Some(report));
+        }
+
+        let is_last = |report: &Report| {
+            let mut violated = report
+                .properties
+                .iter()
+                .filter(|property| property.verdict == Verdict::Violated);
+            violated.any(|property| request.wants_counterexample(&property.name, property.kind))
+        };
+        let reports = spaces.iter().map(|space| {
+            release_memory();
+            search(
+                space,
+                &request.limits.remaining(self.started),
+                &AtomicU64::new(0),
+            )
+        });
+        reports
+            .take_while_inclusive(|report| !is_last(report))
+            .collect()
     }
 
     /// Calls `search` for each item on one of several threads, and returns the results in the order of the items.
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
     ///
     /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
-    ///
-    /// With [`Request::stops_at_counterexample`], all run one at a time, and the last items may get no result.
     pub(crate) fn in_parallel<T: Sync, R: Send>(
         &mut self,
         items: &[T],
         search: impl Fn(&T, &Limits, &AtomicU64) -> R + Sync,
         report: fn(&R) -> Option<&Report>,
     ) -> Vec<R> {
+        if items.is_empty() {
+            return Vec::new();
+        }
+
         let is_out_of_memory =
             |result: &R| report(result).is_some_and(|it| it.stopped == Some(StopReason::Memory));
         let limits = &self.request.limits;
@@ -81,30 +130,27 @@ impl<'a> Search<'a> {
             result
         };
         release_memory();
-        // The searches for the user's formulas and invariants matter most, but do not come first.
-        let own = &self.request.values.definitions;
-        if self.request.stops_at_counterexample
-            && own.formulas.is_empty()
-            && own.invariants.is_empty()
-        {
-            let is_last = |result: &R| {
-                let mut properties = report(result).into_iter().flat_map(|it| &it.properties);
-                properties.any(|it| self.request.wants_counterexample(it))
-            };
-            return (0..items.len())
-                .map(|index| search(index, &AtomicU64::new(0)))
-                .take_while_inclusive(|result| !is_last(result))
-                .collect();
-        }
+
         let threads = self.threads().min(items.len());
         let mut indices = Vec::from_iter(0..items.len());
         let mut results = self.on_threads(threads, &indices, &search);
+
         indices.retain(|&index| is_out_of_memory(&results[index]));
         if threads > 1 && !indices.is_empty() {
-            let steps = |result: &R| report(result).map_or(u64::MAX, |it| it.transitions);
+            let others = results.iter().filter(|result| !is_out_of_memory(result));
+            self.finished.extend(
+                others
+                    .filter_map(report)
+                    .map(|report| report.distinct_states),
+            );
+            let extent = |result: &R| {
+                report(result).map_or((true, u64::MAX), |report| {
+                    (report.is_complete(), report.distinct_states)
+                })
+            };
             for (&index, repeated) in indices.iter().zip(self.on_threads(1, &indices, &search)) {
                 // The timeout can stop the second attempt before the violations of the first.
-                if steps(&repeated) >= steps(&results[index]) {
+                if extent(&repeated) >= extent(&results[index]) {
                     results[index] = repeated;
                 }
             }
@@ -140,13 +186,16 @@ impl<'a> Search<'a> {
             finished.fetch_add(1, Relaxed);
             Ok(Some(result))
         };
-        let started = Instant::now();
-        let progress = || Progress {
-            finished: finished.load(Relaxed),
-            searches: indices.len(),
-            states: states.iter().map(|it| it.load(Relaxed)).sum(),
-            elapsed: started.elapsed(),
+        let progress = || {
+            let current = states.iter().map(|count| count.load(Relaxed));
+            Progress {
+                finished: self.finished.len() + finished.load(Relaxed),
+                searches: self.finished.len() + indices.len(),
+                states: current.chain(self.finished.iter().copied()).sum(),
+                elapsed: self.started.elapsed(),
+            }
         };
+
         let results = std::thread::scope(|scope| {
             let pool = scope.spawn(|| isrlab_runner::parallel(threads, indices.len(), task));
             while !pool.is_finished() {
@@ -158,7 +207,6 @@ impl<'a> Search<'a> {
             }
             pool.join().expect("no search panics")
         });
-        (self.on_progress)(progress());
         results.expect("no task returns an error")
     }
 }

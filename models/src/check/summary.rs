@@ -37,6 +37,8 @@ pub(crate) fn sentences(results: &Results) -> Vec<Sentence> {
             cell: Some(index),
             verdict: worst.verdict,
             detail: String::new(),
+            covers: None,
+            known_bug: None,
         }
     };
     let sentence = |first: &Cell| {
@@ -77,7 +79,7 @@ pub(crate) fn enforced(results: &Results) -> impl Iterator<Item = &Sentence> {
 /// Returns the profiles under which an [`enforced`] guarantee has this verdict.
 pub(crate) fn profiles_with(results: &Results, verdict: Verdict) -> Vec<&str> {
     enforced(results)
-        .flat_map(|it| it.profiles_with(verdict))
+        .flat_map(|sentence| sentence.promising_profiles_with(verdict))
         .unique()
         .collect()
 }
@@ -100,10 +102,15 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
         .concat();
     let mut profiles = profiles_with(results, Verdict::Holds);
     profiles.retain(|profile| !others.contains(profile));
-    let allowed = results
-        .sentences
-        .iter()
-        .filter(|it| it.allowed && !it.profiles_with(Verdict::Violated).is_empty());
+    let allowed = results.sentences.iter().filter(|sentence| {
+        let mut violations = sentence
+            .results
+            .iter()
+            .filter(|result| result.verdict == Verdict::Violated);
+        violations.any(|result| {
+            sentence.allowed || result.known_bug.is_some() && profiles.contains(&&*result.profile)
+        })
+    });
     let allowed = listed(&allowed.map(|it| &*it.property).collect_vec(), "and");
     let tested = if enforced(results).any(|it| it.is_untested(results.survey)) {
         "tested "

@@ -164,6 +164,7 @@ impl Handlers {
         };
         Handlers {
             config: Config {
+                read_limits: Vec::new(),
                 leader: LeaderSettings::with_controller(&profile),
                 profile,
                 settings,

@@ -1,8 +1,9 @@
 //! The types in which [`properties`](super::properties) are written.
 
 use isrlab_checker::PropertyInfo;
+use isrlab_sim::protocol::Offset;
 
-use super::setting::{OwnInvariant, Setting};
+use super::setting::{Focus, OwnInvariant, Setting};
 use super::state::{Follower, State};
 use super::step::{Action, Effect};
 
@@ -15,6 +16,9 @@ pub struct Counter {
     pub(super) is_optional: bool,
     /// Whether the results of a setting's rule should have it.
     pub(super) is_promised: fn(&Setting) -> bool,
+    /// Returns the ticket if the setting's rule is older than the fix for this guarantee. A violation then only warns.
+    pub(super) known_bug: fn(&Setting) -> Option<&'static str>,
+    pub(super) focus: Focus,
     /// Whether a setting has the leader and the follower that the sentence is about.
     pub(super) applies: fn(&Setting) -> bool,
     pub(super) initial: fn(&Setting) -> u16,
@@ -34,6 +38,8 @@ pub(super) const DEFAULTS: Counter = Counter {
     info: PropertyInfo::guarantee("invariant", "the invariant holds", "it applies"),
     is_optional: false,
     is_promised: |_| true,
+    known_bug: |_| None,
+    focus: Focus::Membership,
     applies: |_| true,
     initial: |_| 0,
     update: |_| Update::Keep.given(false),
@@ -50,6 +56,8 @@ pub(super) enum Limit {
     LagTime,
     FiniteTime,
     FiniteRemovals,
+    /// A finite time with real followers. With hidden ones, a finite number of blocked commits.
+    FiniteDelay,
     /// That of the user's invariant in the setting, for the follower with this index.
     Own(usize),
 }
@@ -63,7 +71,7 @@ impl PartialEq for Counter {
 impl Counter {
     /// Whether a search of the setting can test the property.
     pub fn applies_to(&self, setting: &Setting) -> bool {
-        (self.is_promised)(setting) && (self.applies)(setting)
+        self.focus == setting.focus && (self.is_promised)(setting) && (self.applies)(setting)
     }
 
     /// Returns the user's invariant, if this is its counter.
@@ -88,7 +96,7 @@ impl Counter {
         match self.limit {
             Limit::Zero => Some(0),
             Limit::LagTime => Some(setting.lag.into()),
-            Limit::FiniteTime | Limit::FiniteRemovals => None,
+            Limit::FiniteTime | Limit::FiniteRemovals | Limit::FiniteDelay => None,
             Limit::Own(_) => setting.own_invariant().map(|own| own.limit),
         }
     }
@@ -97,6 +105,7 @@ impl Counter {
     pub(super) fn is_duration(&self, setting: &Setting) -> bool {
         match self.invariant(setting) {
             Some(own) => own.invariant.within.is_some(),
+            None if self.limit == Limit::FiniteDelay => setting.hidden == 0,
             None => matches!(self.limit, Limit::LagTime | Limit::FiniteTime),
         }
     }
@@ -162,7 +171,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Returns broker 2 after the step. The next three methods are about it too.
+    /// Returns broker 2 after the step. The next four methods are about it too.
     pub(super) fn follower(&self) -> &Follower {
         &self.after.followers[0]
     }
@@ -179,6 +188,10 @@ impl<'a> Step<'a> {
         self.in_isr() && self.follower().actual_leo > 0
     }
 
+    pub(super) fn lacks_marked_record(&self) -> bool {
+        self.after.is_below_mark(self.follower().actual_leo)
+    }
+
     pub(super) fn ticks_while(&self, condition: bool) -> Update {
         Update::count(self.action == Action::Tick, condition)
     }
@@ -190,6 +203,8 @@ pub(super) struct End<'a> {
     pub tick: u32,
     pub effect: Effect,
     pub value: u16,
+    /// The offset of the last record below [`State::mark`].
+    pub marked_record: Offset,
 }
 
 impl End<'_> {

@@ -10,6 +10,9 @@
 //! 4. [`verify`](verify()) confirms these bounds with a search by stateright.
 //! 5. A [`Witness`] of a bound becomes a story, or a [`Schedule`] and then a [`scenario`](scenario()).
 //!
+//! A setting has one or two real followers. *Hidden* followers stand for any number of further ones (`hidden.rs`).
+//! `check/plan.rs` decides which settings are searched, and in which order.
+//!
 //! A setting can have the user's own rule and invariants: see [`Custom`]. Their expressions decide what the state keeps.
 //!
 //! `docs/findings/isr.md` describes the results.
@@ -22,7 +25,9 @@ mod bounds;
 mod check;
 mod counter;
 mod custom;
+mod hidden;
 mod model;
+mod position;
 pub mod properties;
 mod setting;
 mod state;
@@ -37,7 +42,8 @@ pub use check::CHECK;
 pub use check::selection::settings;
 pub use counter::Counter;
 pub use custom::invariant::OWN;
-pub use setting::{Behaviour, Custom, LimitedReads, Setting, Start};
+pub use position::Position;
+pub use setting::{Behaviour, Custom, Focus, Setting, Start};
 pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};
 pub use step::{Action, Effect, Invariant, for_each_step, initial_states, is_enabled, step};
 pub use witness::Witness;

@@ -8,11 +8,6 @@
 //! answers questions about liveness, such as how long a follower can stay outside the ISR. stateright's `eventually`
 //! cannot: it only checks acyclic paths, and can miss a violation where two paths join.
 
-use std::hash::{Hash, Hasher};
-use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
-use std::sync::atomic::Ordering::Relaxed;
-
 use isrlab_checker::{PropertyInfo, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
@@ -27,11 +22,6 @@ pub(super) struct IsrModel {
     /// The ISR rule, the lag time, and how the followers fetch.
     pub setting: Setting,
     pub monitors: Vec<Monitor>,
-    /// A bit for each monitor whose premise has been true in this search; `None` to keep all states apart.
-    ///
-    /// States that differ only in their premises have the same successors. So a premise makes a new state only if it
-    /// is true for the first time, or its counter is above the limit. The verdicts and counterexamples stay the same.
-    pub seen_premises: Option<Arc<AtomicU32>>,
 }
 
 /// One property to check: the counter is at most `max` whenever its premise is true.
@@ -43,22 +33,13 @@ pub(super) struct Monitor {
     pub exact: Option<u16>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MonitoredState {
     pub state: State,
     /// The value of each monitor's counter.
     pub values: [u16; properties::ALL.len()],
     /// A bit for each monitor, set if its premise was true in the step into this state.
     premises: u32,
-    /// Those of `premises` that make this a state of its own; see [`IsrModel::seen_premises`].
-    distinct_premises: u32,
-}
-
-/// stateright identifies a state by its hash.
-impl Hash for MonitoredState {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.state, self.values, self.distinct_premises).hash(hasher);
-    }
 }
 
 impl Model for IsrModel {
@@ -74,7 +55,6 @@ impl Model for IsrModel {
             state,
             values,
             premises: 0,
-            distinct_premises: 0,
         };
         Vec::from_iter(initial_states(&self.setting).into_iter().map(start))
     }
@@ -89,7 +69,6 @@ impl Model for IsrModel {
             state: step.after,
             values: from.values,
             premises: 0,
-            distinct_premises: 0,
         };
         for (index, (monitor, value)) in self.monitors.iter().zip(&mut next.values).enumerate() {
             let (update, premise) = (monitor.counter.update)(&step);
@@ -98,11 +77,7 @@ impl Model for IsrModel {
                 *value = update.apply(*value);
             }
             next.premises |= u32::from(premise) << index;
-            next.distinct_premises |= u32::from(premise && *value > monitor.max) << index;
         }
-        let seen =
-            (self.seen_premises.as_ref()).map_or(0, |it| it.fetch_or(next.premises, Relaxed));
-        next.distinct_premises |= next.premises & !seen;
         Some(next)
     }
 
@@ -133,35 +108,5 @@ impl IsrModel {
             }
         }
         PropertyResults { premises, violated }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use isrlab_sim::protocol::IsrProfile;
-
-    use super::*;
-    use crate::check::budget::Budget;
-
-    #[test]
-    fn merging_states_with_seen_premises_changes_no_result() {
-        let search = |seen_premises| {
-            let monitor = |counter| Monitor {
-                counter,
-                max: 0,
-                exact: None,
-            };
-            Budget::unlimited().search(&IsrModel {
-                setting: Setting::of(IsrProfile::Pre4485),
-                monitors: properties::ALL.map(monitor).to_vec(),
-                seen_premises,
-            })
-        };
-        let (all, merged) = (search(None), search(Some(Arc::default())));
-        assert!(merged.distinct_states < all.distinct_states);
-        for (all, merged) in all.properties.iter().zip(&merged.properties) {
-            assert_eq!(merged.verdict, all.verdict, "{}", all.name);
-            assert_eq!(merged.counterexample, all.counterexample, "{}", all.name);
-        }
     }
 }

@@ -16,17 +16,19 @@
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::properties::{Property, Subject};
+use isrlab_sim::protocol::IsrProfile;
 
 use super::counter::{Counter, DEFAULTS, Limit, Step, Update, violated_if};
-use super::setting::Setting;
+use super::setting::{Focus, Setting};
 use super::step::Action;
 use crate::property::shared;
 use crate::text::counted;
 
 /// The built-in properties, in the order of the results.
-pub const ALL: [&Counter; 16] = [
+pub const ALL: [&Counter; 17] = [
     STAYS_IN_ISR,
     HAS_COMMITTED,
+    EARLIER_COMMITS,
     HIGH_WATERMARK_ADVANCES,
     MONOTONE,
     G1,
@@ -45,10 +47,15 @@ pub const ALL: [&Counter; 16] = [
 
 /// The bug of KAFKA-4485. The old rule only counts a fetch that starts at the leader's log end. With an append
 /// before each fetch none does, so the leader removes a follower that reads every record.
+///
+/// It also covers a follower that has recovered, once its [grace](super::State::grace) has ended.
 pub const STAYS_IN_ISR: &Counter = &Counter {
     info: shared(Property::StaysInIsr).given("broker 2 keeps up"),
-    applies: |setting| setting.is_established() && !setting.may_stop(),
-    update: |step| violated_if(step.effect.removed).given(step.keeps_up()),
+    applies: |setting| setting.may_recover() || setting.is_established() && !setting.may_stop(),
+    update: |step| {
+        let must_stay = step.keeps_up() && step.after.grace == 0;
+        violated_if(must_stay && step.effect.removed).given(must_stay)
+    },
     explain: |end| {
         let gap = end.setting.time(end.setting.gap);
         format!("broker 2 is outside the ISR, although it fetches at least every {gap}")
@@ -99,7 +106,7 @@ fn until_read_expires(step: &Step<'_>) -> Update {
     }
 }
 
-/// The part of [`G2`] that the ticket's rule keeps. The rule that Kafka merged does not.
+/// The part of [`G2`] that is about removals. The ticket's rule violates it only after a partial read.
 pub const G2_AT_REMOVAL: &Counter = &Counter {
     info: PropertyInfo::probe(
         "g2-at-removal",
@@ -118,9 +125,13 @@ pub const G1_STRICT: &Counter = &Counter {
         "without an election, ISR members have every record older than replica.lag.time.max.ms",
         "broker 2 is in the ISR",
     ),
-    // The state lacks the age of records from before an election, and of those that a limited read leaves.
-    applies: |setting| setting.is_established() && setting.may_stop() && setting.reads.is_none(),
-    update: |step| step.ticks_while(step.lags_in_isr()).given(step.in_isr()),
+    focus: Focus::RecordAge,
+    // The state lacks the age of records from before an election.
+    applies: Setting::is_established,
+    update: |step| {
+        step.ticks_while(step.lacks_marked_record())
+            .given(step.in_isr())
+    },
     limit: Limit::LagTime,
     explain: |end| {
         let age = end.setting.time(end.value);
@@ -142,11 +153,11 @@ pub const NEW_LEADER: &Counter = &Counter {
     ..*STAYS_IN_ISR
 };
 
-/// Makes it safe to elect any ISR member. It covers each [`Invariant`](super::Invariant).
+/// With [`EARLIER_COMMITS`], makes it safe to elect any ISR member. It covers each [`Invariant`](super::Invariant).
 pub const HAS_COMMITTED: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "has-committed",
-        "every ISR member has all committed records, and no commit is undone",
+        "ISR members have all records below the high watermark, which never falls",
         "a step was taken",
     ),
     update: |step| violated_if(step.effect.violated.is_some()).given(true),
@@ -157,10 +168,40 @@ pub const HAS_COMMITTED: &Counter = &Counter {
     ..DEFAULTS
 };
 
+/// A new leader's high watermark can be too low, so a follower that reaches it can still lack committed records. If
+/// that follower joins the ISR and is elected, they are lost. Kafka 2.0.1 fixed this (KAFKA-7128).
+pub const EARLIER_COMMITS: &Counter = &Counter {
+    info: PropertyInfo::guarantee(
+        "earlier-commits",
+        "after an election, ISR members have the previous leader's commits",
+        "broker 2 is in the ISR of a new leader",
+    ),
+    known_bug: |setting| {
+        let has_fix = matches!(
+            setting.isr_profile,
+            IsrProfile::EpochStart | IsrProfile::EqualLeo
+        );
+        (!has_fix).then_some("KAFKA-7128")
+    },
+    applies: |setting| !setting.is_established() && setting.may_stop(),
+    update: |step| violated_if(step.lacks_marked_record() && step.in_isr()).given(step.in_isr()),
+    explain: |end| {
+        format!(
+            "broker 2 is in the ISR, and lacks record {}, which the previous leader committed. \
+             If broker 2 is elected now, that record is lost",
+            end.marked_record
+        )
+    },
+    harm: Some("let a follower join the ISR without records that the previous leader committed"),
+    ..DEFAULTS
+};
+
 /// Finds a leader that commits too late.
 const HIGH_WATERMARK_ADVANCES: &Counter = &Counter {
     info: shared(Property::HighWatermarkAdvances),
     is_promised: |it| Property::HighWatermarkAdvances.applies(&Subject::of(&it.profile())),
+    // Hidden followers hold the high watermark back without a reason.
+    applies: |setting| setting.hidden == 0,
     update: |step| {
         violated_if(step.effect.advances == Some(false)).given(step.effect.advances.is_some())
     },
@@ -189,7 +230,7 @@ pub const LEAVES_ISR: &Counter = &Counter {
     applies: Setting::may_stop,
     update: |step| {
         let is_behind = step.lags_in_isr() && !step.keeps_up();
-        let fetches = matches!(step.action, Action::Fetch(1) | Action::Return(1));
+        let fetches = step.action.fetcher() == Some(1);
         step.ticks_while(is_behind && !fetches).given(is_behind)
     },
     limit: Limit::FiniteTime,
@@ -198,37 +239,54 @@ pub const LEAVES_ISR: &Counter = &Counter {
     ..DEFAULTS
 };
 
-/// Covers both followers. A fetch of one that may hold the high watermark back restarts the count. That cannot hide
-/// an endless stall, because after a few fetches the follower is past the high watermark.
-const COMMITS_RESUME: &Counter = &Counter {
+/// Rejects a rule that waits for a follower that falls further and further behind.
+///
+/// With real followers, this times the marked record until its commit. *Load* is an append in every tick.
+pub const COMMITS_RESUME: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "commits-resume",
-        "under load, a stopped follower blocks commits only for a limited time",
+        "under load, a stopped or slow follower delays a commit for a limited time",
         "a tick with an append ends, and the ISR has enough members",
     ),
-    applies: |setting| {
-        let has_spare_member = setting.members_to_commit() <= setting.followers.into();
-        // With limited reads, a stopped follower also stops the producer.
-        setting.may_stop() && has_spare_member && setting.reads.is_none()
-    },
+    focus: Focus::RecordAge,
     update: |step @ Step { before, after, .. }| {
-        let restarts = match step.action {
-            Action::Tick => !before.appended,
-            Action::Fetch(slot) | Action::Return(slot) => {
-                before.followers[usize::from(slot) - 1].known_leo >= before.high_watermark
-            }
-            Action::Append(_) | Action::Check => false,
+        let is_tick = step.action == Action::Tick;
+        let has_load = !is_tick || before.appended;
+        let must_commit = has_load && after.isr_size() >= step.setting.members_to_commit();
+        let is_waiting = must_commit && after.is_below_mark(after.high_watermark);
+        let counts = if step.setting.hidden == 0 {
+            is_tick
+        } else {
+            blocks_commit(step)
         };
-        let must_commit = !restarts && after.isr.count_ones() >= step.setting.members_to_commit();
-        let is_stalled = after.high_watermark > 0 && !step.effect.committed;
-        step.ticks_while(must_commit && is_stalled)
-            .given(must_commit && step.action == Action::Tick)
+        Update::count(counts, is_waiting).given(must_commit && is_tick)
     },
-    limit: Limit::FiniteTime,
-    explain: |end| end.lasted("the high watermark has stood still") + ", although appends continue",
-    harm: Some("stop commits forever"),
+    limit: Limit::FiniteDelay,
+    explain: |end| {
+        let record = end.marked_record;
+        match end.setting.hidden {
+            0 => end.lasted(&format!(
+                "record {record} is not committed, and has waited under load"
+            )),
+            _ => format!(
+                "broker 2 has blocked the commit of record {record} {}",
+                counted(end.value, "time")
+            ),
+        }
+    },
+    harm: Some("let a stopped or slow follower delay commits without limit"),
     ..DEFAULTS
 };
+
+/// Whether broker 2 blocks the marked record after an ISR check, or at an append from outside the ISR.
+///
+/// Hidden followers can delay a record forever, so its time says nothing. But a limit on these events is enough.
+/// Each follower then has only a few of them, so there is a check period without any. In that period, only ISR members
+/// block the record at an append. The next ISR check removes all members that still block it, and so commits it.
+/// This relies on [`HAS_COMMITTED`]: a member that stays cannot stop blocking a record that it lacks.
+fn blocks_commit(step: &Step<'_>) -> bool {
+    step.effect.blocks_mark && (step.action == Action::Check || !step.in_isr())
+}
 
 /// The ticket's rule violates this: a leader that is alone commits each record before the follower can fetch it.
 pub const REJOINS_ISR: &Counter = &Counter {
@@ -306,7 +364,7 @@ const COMMITS_ALONE: &Counter = &Counter {
         "the leader is alone in the ISR",
     ),
     is_optional: true,
-    applies: Setting::may_stop,
+    applies: |setting| setting.may_stop() && setting.hidden == 0,
     update: |step| {
         let is_alone = step.after.isr.count_ones() == 1;
         step.ticks_while(is_alone && step.after.high_watermark > 0)

@@ -5,11 +5,12 @@
 //! - **Offsets** become distances below the leader's log end offset, in batches. Distances are exact
 //!   up to a limit, such as M for `max-messages`. Beyond that, the gaps between neighbours are exact
 //!   up to another limit; with 0, only the order is kept. An append shifts all distances and a fetch
-//!   copies one, so steps preserve this. Limited reads add b to an offset. All distances are then
-//!   exact, and the backlog bounds them.
+//!   copies one, so steps preserve this. A partial read creates an offset at any
+//!   [`Position`](super::Position).
 //! - **Times** become ages in ticks, which saturate above each duration that they are compared with.
 //! - The **start offset of the epoch** is dropped if the rule never reads it, or once every
 //!   follower has reached it.
+//! - The details of a **partial read** are dropped if the rule only asks whether the read was complete.
 //!
 //! `custom/analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
 
@@ -34,6 +35,9 @@ pub(super) const NOW: i64 = 1_000;
 
 /// The log end offset of an expanded leader, in batches.
 pub(super) const LEO: Offset = 1_000;
+
+/// The number of offsets in a state, beside the leader's log end offset. See [`State::distances`].
+pub(super) const OFFSETS: usize = 9;
 
 /// The state of one follower. Offsets are distances below the leader's log end offset, and ages are
 /// in ticks.
@@ -93,8 +97,15 @@ pub struct State {
     pub high_watermark: u8,
     /// The start offset of the leader's epoch, as a distance; [`UNKNOWN`] if it no longer matters.
     pub(crate) epoch_start: u8,
+    /// The end of the records that a property watches, as a distance; [`UNKNOWN`] if there are none. No rule reads
+    /// it. [`Focus`](super::Focus) says which records these are.
+    pub mark: u8,
+    /// The number of hidden followers in the ISR; 0 if the rule does not count replicas.
+    pub hidden_members: u8,
     /// The ISR, with one bit for each slot. The leader has slot 0.
     pub isr: u8,
+    /// Ticks for which the leader may still remove broker 2 for its past, after it has begun to keep up again.
+    pub grace: u8,
     /// Ticks since the last tick with an ISR check: 0 to `Setting::period` − 1.
     pub phase: u8,
     /// Whether the ISR check of this tick is still to come.
@@ -108,6 +119,32 @@ impl State {
     pub fn in_isr(&self, index: usize) -> bool {
         self.isr & (2 << index) != 0
     }
+
+    /// Returns the size of the ISR, with the leader and the hidden members.
+    pub(super) fn isr_size(&self) -> u32 {
+        self.isr.count_ones() + u32::from(self.hidden_members)
+    }
+
+    /// Whether there is a mark, and the offset at this distance is below it.
+    pub(super) fn is_below_mark(&self, distance: u8) -> bool {
+        distance > self.mark
+    }
+
+    /// Returns the high watermark, the epoch start and the mark, and then three distances for each follower.
+    pub(super) fn distances(&self) -> [u8; OFFSETS] {
+        let [first, second] = &self.followers;
+        [
+            self.high_watermark,
+            self.epoch_start,
+            self.mark,
+            first.known_leo,
+            first.actual_leo,
+            first.leader_leo_at_fetch,
+            second.known_leo,
+            second.actual_leo,
+            second.leader_leo_at_fetch,
+        ]
+    }
 }
 
 /// A state in the protocol's own types.
@@ -117,19 +154,79 @@ pub struct Expanded {
     pub leader: Leader,
     /// The log end offset of each follower.
     pub actual_leo: [Offset; 2],
+    /// See [`State::mark`]; −1 if there is none.
+    pub mark: Offset,
+    /// See [`State::hidden_members`].
+    pub hidden_members: u8,
     /// The clock, in milliseconds.
     pub now: TimeMs,
 }
 
+impl Expanded {
+    /// Returns the offsets in the order of [`State::distances`]. One that the state does not keep is −1.
+    pub(super) fn offsets(&self, setting: &Setting) -> [Offset; OFFSETS] {
+        let mut offsets = [UNKNOWN_OFFSET; OFFSETS];
+        offsets[0] = self.leader.high_watermark();
+        if epoch_matters(setting, self) {
+            offsets[1] = self.leader.epoch_start_offset();
+        }
+        offsets[2] = self.mark;
+
+        let uses_last_fetch = setting.own_rule().is_some()
+            || matches!(
+                setting.isr_profile.rules().caught_up,
+                CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd
+            );
+        for index in 0..usize::from(setting.followers) {
+            let tracked = self.leader.follower(index + 1);
+            let [known_leo, actual_leo, leader_leo_at_fetch] = follower_entries(index);
+            offsets[known_leo] = tracked.log_end_offset;
+            offsets[actual_leo] = self.actual_leo[index];
+            if uses_last_fetch && self.forgets_last_fetch(setting, index) {
+                offsets[leader_leo_at_fetch] = self.leader.log_end_offset();
+            } else if uses_last_fetch {
+                offsets[leader_leo_at_fetch] = tracked.last_fetch_leader_leo;
+            }
+        }
+        offsets
+    }
+
+    /// Whether the last fetch of the follower at `index` can no longer make it count as caught up.
+    ///
+    /// After a partial read, the next fetch starts below the log end of that time. Kafka's rules then ignore both that
+    /// log end and the time of the read.
+    fn forgets_last_fetch(&self, setting: &Setting, index: usize) -> bool {
+        let is_partial =
+            self.actual_leo[index] < self.leader.follower(index + 1).last_fetch_leader_leo;
+        is_partial && !setting.abstraction().keeps_partial_reads
+    }
+}
+
+/// Returns the indices in [`State::distances`] of the follower at `index`.
+fn follower_entries(index: usize) -> [usize; 3] {
+    let first = 3 + 3 * index;
+    [first, first + 1, first + 2]
+}
+
+/// Converts a distance into an offset of an expanded leader.
+pub(super) fn offset_at(setting: &Setting, distance: u8) -> Offset {
+    match distance {
+        UNKNOWN => UNKNOWN_OFFSET,
+        _ => setting.records(LEO - Offset::from(distance)),
+    }
+}
+
 /// Expands a state into a leader with a fixed log end offset and a fixed clock.
 pub fn expand(setting: &Setting, state: &State) -> Expanded {
-    let offset = |distance: u8| {
-        if distance == UNKNOWN {
-            UNKNOWN_OFFSET
-        } else {
-            setting.records(LEO - Offset::from(distance))
-        }
-    };
+    expand_with(setting, state, |distance| offset_at(setting, distance))
+}
+
+/// As [`expand`], but `offset` converts each distance.
+pub(super) fn expand_with(
+    setting: &Setting,
+    state: &State,
+    offset: impl Fn(u8) -> Offset,
+) -> Expanded {
     let time = |age: u8| TimeMs((NOW - i64::from(age)) * setting.tick_ms);
     let followers = usize::from(setting.followers);
     let log = LogOffsets {
@@ -164,6 +261,8 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
     Expanded {
         leader,
         actual_leo,
+        mark: offset(state.mark),
+        hidden_members: state.hidden_members,
         now: time(0),
     }
 }
@@ -173,39 +272,21 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     let leader = &expanded.leader;
     let kept = setting.abstraction();
     let followers = usize::from(setting.followers);
-    let uses_last_fetch = setting.own_rule().is_some()
-        || matches!(
-            setting.isr_profile.rules().caught_up,
-            CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd
-        );
-
-    // The high watermark and the epoch start, then three entries for each follower: `known_leo`,
-    // `actual_leo` and `leader_leo_at_fetch`.
-    let mut offsets = [UNKNOWN_OFFSET; 8];
-    offsets[0] = leader.high_watermark();
-    if epoch_matters(setting, expanded) {
-        offsets[1] = leader.epoch_start_offset();
-    }
-    for index in 0..followers {
-        let tracked = leader.follower(index + 1);
-        offsets[2 + 3 * index] = tracked.log_end_offset;
-        offsets[3 + 3 * index] = expanded.actual_leo[index];
-        if uses_last_fetch {
-            offsets[4 + 3 * index] = tracked.last_fetch_leader_leo;
-        }
-    }
     let distances = shorten(
-        offsets,
+        expanded.offsets(setting),
         leader.log_end_offset(),
         setting.records(1),
-        setting.reads.map_or(kept.distances, |_| UNKNOWN).into(),
+        kept.distances.into(),
         kept.gaps.into(),
     );
 
     let mut state = *rest;
     state.high_watermark = distances[0];
     state.epoch_start = distances[1];
+    state.mark = distances[2];
+    state.hidden_members = expanded.hidden_members;
     state.isr = leader.isr().bits() as u8;
+
     let age = |time: TimeMs, cap: u8| match (expanded.now - time).as_millis() {
         elapsed if elapsed >= i64::from(cap) * setting.tick_ms => cap,
         elapsed => (elapsed / setting.tick_ms) as u8,
@@ -213,12 +294,16 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     for index in 0..followers {
         let (tracked, timers) = (leader.follower(index + 1), leader.timers(index + 1));
         let follower = &mut state.followers[index];
-        follower.known_leo = distances[2 + 3 * index];
-        follower.actual_leo = distances[3 + 3 * index];
-        follower.leader_leo_at_fetch = distances[4 + 3 * index];
+        let [known_leo, actual_leo, leader_leo_at_fetch] = follower_entries(index);
+        follower.known_leo = distances[known_leo];
+        follower.actual_leo = distances[actual_leo];
+        follower.leader_leo_at_fetch = distances[leader_leo_at_fetch];
         follower.caught_up_age = age(tracked.last_caught_up, kept.caught_up_cap);
         follower.isr_change_age = age(timers.isr_changed, kept.isr_change_cap);
         follower.timer_age = age(timers.restarted, kept.timer_cap);
+        if !follower.diligent && expanded.forgets_last_fetch(setting, index) {
+            follower.fetch_age = follower.fetch_age.min(kept.fetch_cap.max(1));
+        }
     }
     state
 }
@@ -249,25 +334,31 @@ fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
 /// # Panics
 /// If a distance does not fit into a byte. The limits of a setting prevent that.
 fn shorten(
-    offsets: [Offset; 8],
+    offsets: [Offset; OFFSETS],
     leo: Offset,
     batch: i64,
     exact_up_to: i64,
     gaps_up_to: i64,
-) -> [u8; 8] {
-    // Each step of a search sorts these, so an offset and its index share one number.
-    let mut sorted: [i64; 8] = std::array::from_fn(|index| offsets[index] << 3 | index as i64);
-    sorted.sort_unstable();
-    let mut shortened = [UNKNOWN; 8];
+) -> [u8; OFFSETS] {
+    // Each step of a search sorts these, so a distance and its index share one number.
+    let mut entries = [0; OFFSETS];
+    let mut count = 0;
+    for (index, offset) in offsets.into_iter().enumerate() {
+        entries[count] = (leo - offset) << 4 | index as i64;
+        count += usize::from(offset >= 0);
+    }
+    entries[..count].sort_unstable();
+
+    let mut shortened = [UNKNOWN; OFFSETS];
     let mut previous = 0;
     let mut short = 0;
-    for entry in sorted.into_iter().rev().take_while(|&entry| entry >= 0) {
-        let distance = (leo - (entry >> 3)) / batch;
+    for &entry in &entries[..count] {
+        let distance = (entry >> 4) / batch;
         let after_gap = short + (distance - previous).min(gaps_up_to + 1);
         previous = distance;
         short = after_gap.max(distance.min(exact_up_to + 1));
         assert!(short < UNKNOWN.into(), "a distance of {short} does not fit");
-        shortened[entry as usize & 7] = short as u8;
+        shortened[entry as usize & 15] = short as u8;
     }
     shortened
 }
@@ -278,12 +369,12 @@ mod tests {
 
     #[test]
     fn shortening_keeps_small_distances_small_gaps_and_the_order() {
-        let offsets = [60, 42, 52, 42, -1, 0, 58, 60];
+        let offsets = [60, 42, 52, 42, -1, 0, 58, 60, -1];
         for (exact, gaps, expected) in [
-            (0, 0, [0, 3, 2, 3, UNKNOWN, 4, 1, 0]),
-            (4, 0, [0, 5, 4, 5, UNKNOWN, 6, 1, 0]),
-            (0, 3, [0, 8, 4, 8, UNKNOWN, 12, 1, 0]),
-            (255, 0, [0, 9, 4, 9, UNKNOWN, 30, 1, 0]),
+            (0, 0, [0, 3, 2, 3, UNKNOWN, 4, 1, 0, UNKNOWN]),
+            (4, 0, [0, 5, 4, 5, UNKNOWN, 6, 1, 0, UNKNOWN]),
+            (0, 3, [0, 8, 4, 8, UNKNOWN, 12, 1, 0, UNKNOWN]),
+            (255, 0, [0, 9, 4, 9, UNKNOWN, 30, 1, 0, UNKNOWN]),
         ] {
             assert_eq!(shorten(offsets, 60, 2, exact, gaps), expected);
         }

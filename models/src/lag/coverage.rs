@@ -66,6 +66,12 @@ pub(super) fn untested<M: LagModel>(
             .filter_map(describe)
             .unique()
             .collect();
+        if names.is_empty() && is_right_only_if_small(&formula.expression, &searched, &possible) {
+            names.push(format!(
+                "large inputs of {} (it differs from the recommended formula only there)",
+                formula.name
+            ));
+        }
         if names.is_empty() && !searched.is_empty() {
             break;
         }
@@ -98,6 +104,19 @@ fn false_simplification(
         .into_iter()
         .find(is_false)
         .map(text)
+}
+
+/// Whether a formula has the recommended value for all `searched` inputs, but not for all `possible` ones. Rounding
+/// can cause that, as in `(lag * 9 + 9) / 10`.
+fn is_right_only_if_small(formula: &Part, searched: &[LagInputs], possible: &[LagInputs]) -> bool {
+    let recommended = |inputs: &LagInputs| match inputs.lro {
+        Some(lro) => Some(inputs.end_offset? - lro - 1),
+        None => Some(inputs.end_offset? - inputs.start_offset? - inputs.delivery_complete_count?),
+    };
+    let agrees = |inputs: &LagInputs| {
+        recommended(inputs).is_none_or(|lag| lag < 0 || lag == value(formula, inputs))
+    };
+    !searched.is_empty() && searched.iter().all(agrees) && !possible.iter().all(agrees)
 }
 
 fn value(part: &Part, inputs: &LagInputs) -> i64 {

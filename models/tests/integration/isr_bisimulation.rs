@@ -1,8 +1,10 @@
-//! Compares the model with the unbounded protocol on random runs. Each step has the same effect on
-//! both, so saturated ages and ranked offsets lose nothing that a rule can observe.
+//! Compares the model with the unbounded protocol on random runs.
+//!
+//! The protocol chooses real sizes for its appends and reads. The model must have each step, with the same effect. So
+//! saturated ages and ranked offsets lose nothing that a rule can observe.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Effect, Expanded, LimitedReads, Setting, Start, State, compress, expand,
+    Action, Behaviour, Effect, Expanded, Focus, Setting, Start, State, compress, expand,
     for_each_step, initial_states, settings,
 };
 use isrlab_sim::protocol::{Acks, IsrProfile, NewLeaderReset, TimeMs};
@@ -33,7 +35,8 @@ impl Unbounded {
     }
 
     /// Takes an action; says whether the first follower was removed, and whether it joined.
-    fn take(&mut self, action: Action) -> (bool, bool) {
+    /// `random` selects the size of a slow read.
+    fn take(&mut self, action: Action, random: u16) -> (bool, bool) {
         let settings = self.setting.leader();
         let now = self.real.now;
         match action {
@@ -45,19 +48,24 @@ impl Unbounded {
                 self.rest.appended = true;
                 (false, false)
             }
-            Action::Fetch(slot) | Action::Return(slot) => {
+            Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
                 let index = usize::from(slot) - 1;
                 let leo = self.real.leader.log_end_offset();
                 let offset = self.real.actual_leo[index];
                 let effect = self.real.leader.fetch(&settings, slot.into(), offset, now);
-                let most = self
-                    .setting
-                    .reads
-                    .map_or(i64::MAX, |reads| self.setting.records(reads.records));
-                self.real.actual_leo[index] += most.min(leo - offset);
+                self.real.actual_leo[index] = match action {
+                    Action::SlowFetch(..) => offset + self.setting.records(random) % (leo - offset),
+                    _ => leo,
+                };
+                if self.real.actual_leo[0] >= self.real.mark {
+                    self.real.mark = -1;
+                }
                 self.fetch_ages[index] = 0;
                 self.rest.followers[index].diligent |= matches!(action, Action::Return(_));
                 (false, index == 0 && effect.joined)
+            }
+            Action::Mark | Action::Commit(_) | Action::Resize(_) => {
+                unreachable!("no setting has it")
             }
             Action::Check => {
                 self.rest.check_due = false;
@@ -100,14 +108,7 @@ fn any_setting() -> impl Strategy<Value = Setting> {
         NewLeaderReset::IsrNow,
         NewLeaderReset::IsrNowOthersNever,
     ];
-    let numbers = (
-        1u8..=5,
-        1u8..=6,
-        1u8..=7,
-        1u8..=3,
-        1u8..=6,
-        proptest::option::of((1u8..=4, 4u8..=12)),
-    );
+    let numbers = (1u8..=5, 1u8..=6, 1u8..=7, 1u8..=3, 1u8..=6);
     let kinds = (
         proptest::sample::select(IsrProfile::ALL.to_vec()),
         proptest::sample::select(resets.to_vec()),
@@ -116,9 +117,8 @@ fn any_setting() -> impl Strategy<Value = Setting> {
         1u8..=2,
     );
     (numbers, kinds, any::<bool>()).prop_map(|(numbers, kinds, alike)| {
-        let (lag, period, gap, writes, messages_max, reads) = numbers;
+        let (lag, period, gap, writes, messages_max) = numbers;
         let (isr_profile, reset, behaviour, start, followers) = kinds;
-        let reads = reads.map(|(records, backlog)| LimitedReads { records, backlog });
         Setting {
             reset,
             lag,
@@ -126,7 +126,6 @@ fn any_setting() -> impl Strategy<Value = Setting> {
             gap,
             writes,
             messages_max,
-            reads,
             behaviour,
             start,
             followers,
@@ -153,7 +152,7 @@ const OWN_RULES: [&str; 12] = [
 ];
 
 fn any_own_setting() -> impl Strategy<Value = Setting> {
-    let loads = vec!["", "writes=1", "gap=7", "reads=2 writes=2"];
+    let loads = vec!["", "writes=1", "gap=7", "writes=2"];
     let rule = proptest::sample::select(OWN_RULES.to_vec());
     let choices = (
         rule,
@@ -169,9 +168,9 @@ fn any_own_setting() -> impl Strategy<Value = Setting> {
             ""
         };
         let values = values(rule, &format!("{load} followers={followers} {start}"));
-        index
-            .get(&settings(&values).unwrap_or_else(|error| panic!("{rule}: {error}")))
-            .clone()
+        let mut settings = settings(&values).unwrap_or_else(|error| panic!("{rule}: {error}"));
+        settings.retain(|setting| setting.focus == Focus::Membership);
+        index.get(&settings).clone()
     })
 }
 
@@ -188,21 +187,35 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
         prop_assert!(!steps.is_empty(), "nothing can happen in {compact:?}");
         // The first follower pauses now and then, so that distances and ages grow.
         if number % 100 >= 60 && !compact.followers[0].diligent {
-            steps.retain(|(action, ..)| !matches!(action, Action::Fetch(1) | Action::Return(1)));
+            steps.retain(|(action, ..)| action.fetcher() != Some(1));
         }
-        let (action, effect, next) = steps[usize::from(choice) % steps.len()];
-        let (removed, joined) = unbounded.take(action);
+        // It recovers only late, so that it has many slow fetches.
+        if number < 200 {
+            steps.retain(|(action, ..)| !matches!(action, Action::Return(_)));
+        }
+
+        let (action, _, chosen) = steps[usize::from(choice) % steps.len()];
+        let (removed, joined) = unbounded.take(action, choice / 64);
+        // Only a property reads this field.
+        unbounded.rest.grace = chosen.grace;
+        let reached = unbounded.compact();
+
+        let same = steps.iter().find(|&&(other, _, next)| {
+            let is_slow = matches!(
+                (action, other),
+                (Action::SlowFetch(..), Action::SlowFetch(..))
+            );
+            (other == action || is_slow) && next == reached
+        });
+        let Some(&(_, effect, next)) = same else {
+            return Err(TestCaseError::fail(format!(
+                "no {action:?} leads from {compact:?} to {reached:?}"
+            )));
+        };
         prop_assert_eq!(
             (effect.removed, next.in_isr(0) && !compact.in_isr(0)),
             (removed, joined),
             "{:?} in {:?}",
-            action,
-            compact
-        );
-        prop_assert_eq!(
-            next,
-            unbounded.compact(),
-            "after {:?} in {:?}",
             action,
             compact
         );

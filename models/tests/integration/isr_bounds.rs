@@ -1,11 +1,9 @@
 //! Compares the exact bounds with their formulas, and tests their confirmation.
 //! `docs/findings/isr.md` explains the letters.
 
-use isrlab_models::isr::properties::{
-    self, G1, LEAVES_ISR, NO_FLAPPING, REJOINS_ISR, STAYS_IN_ISR,
-};
+use isrlab_models::isr::properties::{self, G1, LEAVES_ISR, NO_FLAPPING, REJOINS_ISR};
 use isrlab_models::isr::{
-    Behaviour, Bound, Budget, Graph, LimitedReads, Mismatch, Setting, Start, exact_bound, verify,
+    Behaviour, Bound, Budget, Focus, Graph, Mismatch, Setting, Start, exact_bound, verify,
 };
 use isrlab_sim::protocol::IsrProfile::{self, *};
 use isrlab_sim::protocol::NewLeaderReset;
@@ -16,6 +14,13 @@ use snapbox::assert_data_eq;
 use crate::command::results;
 
 pub(crate) const UNBOUNDED: u16 = u16::MAX;
+
+/// The searches of a default check.
+const SEARCHES: [(Behaviour, Focus); 3] = [
+    (Behaviour::Diligent, Focus::Membership),
+    (Behaviour::Returning, Focus::Membership),
+    (Behaviour::Any, Focus::RecordAge),
+];
 
 fn graph(setting: &Setting) -> Graph {
     Graph::explore(setting, &Budget::unlimited()).expect("no limit")
@@ -49,15 +54,29 @@ fn formula(setting: &Setting, name: &str) -> Option<u16> {
         "new-leader" if rule == MaxMessages => return None,
         "new-leader" => (removable || !resets_members || setting.followers == 2).into(),
         "commits-resume" if rule == MaxMessages => return None,
+        // A second slow follower can join while the first holds the high watermark back.
+        "commits-resume" | "g1-strict" if rule == Proposed4485 && setting.followers == 2 => {
+            return None;
+        }
+        "commits-resume" if merged && setting.followers == 2 => return None,
+        // One more fetch counts as caught up, just before the check that would remove the follower.
+        "commits-resume" | "g1-strict" if rule == Proposed4485 => {
+            lag + period + (lag + 1).next_multiple_of(period)
+        }
+        // An idle leader does not evaluate its high watermark, so a slow follower can join long after an append.
+        "g1-strict" if merged || rule == MaxMessages => UNBOUNDED,
         // The first check after the lag time removes it.
         "leaves-isr" | "commits-resume" | "g1-strict" => lag + period,
+        // Another member must hold the high watermark back.
+        "earlier-commits" => {
+            (setting.followers == 2 && !matches!(rule, EpochStart | EqualLeo)).into()
+        }
         // The high watermark waits for it from its second fetch on, so it joins at its third.
         "rejoins-isr" if merged && !removable => 2 * gap,
         "rejoins-isr" => UNBOUNDED,
         "no-flapping" if removable => UNBOUNDED,
         "no-flapping" | "g2-at-removal" if rule == MaxMessages => return None,
-        "no-flapping" => (merged || setting.start == Start::Election).into(),
-        "g2-at-removal" if rule == Proposed4485 => 0,
+        "no-flapping" => 1,
         "g2" | "g2-at-removal" => lag + 1,
         "no-instant-rejoin" => 1,
         // One fetch reads all records, and the next confirms them.
@@ -88,8 +107,8 @@ proptest! {
 
     #[test]
     fn the_bounds_follow_their_formulas(setting in prop_oneof![4 => small_setting(1, 6), 1 => small_setting(2, 2)]) {
-        for (start, behaviour) in iproduct!(Start::ALL, [Behaviour::Diligent, Behaviour::Returning]) {
-            let setting = Setting { start, behaviour, ..setting.clone() };
+        for (start, (behaviour, focus)) in iproduct!(Start::ALL, SEARCHES) {
+            let setting = Setting { start, behaviour, focus, ..setting.clone() };
             let graph = graph(&setting);
             for counter in properties::ALL.into_iter().filter(|it| it.applies_to(&setting)) {
                 if let Some(expected) = formula(&setting, counter.info.name) {
@@ -101,7 +120,6 @@ proptest! {
 }
 
 #[test]
-#[ignore = "a large search: .ci/full searches"]
 fn the_documented_results_are_those_of_all_rules() {
     let results = results("isr --all");
     let mut table = csv::Writer::from_writer(Vec::new());
@@ -115,23 +133,67 @@ fn the_documented_results_are_those_of_all_rules() {
     assert_data_eq!(table, snapbox::file!["../../expected/isr.csv"].raw());
 }
 
-#[test]
-fn a_follower_must_read_the_appends_of_one_more_tick_than_its_gap() {
-    for (gap, spare) in iproduct!(1..=2, 0..=1) {
-        let reads = Some(LimitedReads {
-            records: gap + spare,
-            backlog: 8,
-        });
-        let setting = Setting {
-            gap,
-            reads,
-            ..Setting::of(EqualLeo)
+/// Compares each bound with hidden followers with that of two real ones. Returns the number of comparisons.
+fn compare_hidden_with_real(rules: &[IsrProfile], lag: u8) -> usize {
+    let mut compared = 0;
+    for (&rule, start, (behaviour, focus)) in iproduct!(rules, Start::ALL, SEARCHES) {
+        let base = Setting {
+            start,
+            behaviour,
+            focus,
+            gap: lag / 2,
+            ..Setting::of(rule).with_lag(lag)
         };
-        assert_eq!(
-            exact_bound(&graph(&setting), STAYS_IN_ISR, &Budget::unlimited()).unwrap(),
-            Bound::Exactly((spare == 0).into())
-        );
+        let hidden = Setting {
+            hidden: 1,
+            ..base.clone()
+        };
+        let graphs = [
+            graph(&hidden),
+            graph(&Setting {
+                followers: 2,
+                ..base
+            }),
+        ];
+
+        for counter in properties::ALL
+            .into_iter()
+            .filter(|counter| counter.applies_to(&hidden))
+        {
+            let bound = |graph| {
+                exact_bound(graph, counter, &Budget::unlimited())
+                    .unwrap()
+                    .size()
+                    .unwrap()
+            };
+            let [abstract_bound, real_bound] = graphs.each_ref().map(bound);
+            let agrees = match counter.info.name {
+                // With hidden followers, it counts blocked commits.
+                "commits-resume" => (abstract_bound == UNBOUNDED) == (real_bound == UNBOUNDED),
+                // Hidden followers can leave a record uncommitted forever. Both bounds are violations.
+                "g1-strict" => abstract_bound >= real_bound && real_bound > u16::from(lag),
+                _ => abstract_bound == real_bound,
+            };
+            assert!(
+                agrees,
+                "{} in {hidden}: {abstract_bound}, but {real_bound} with two followers",
+                counter.info.name
+            );
+            compared += 1;
+        }
     }
+    compared
+}
+
+#[test]
+fn hidden_followers_have_the_bounds_of_real_ones_with_long_ticks() {
+    assert_eq!(compare_hidden_with_real(&[Pre4485, EqualLeo], 2), 2 * 33);
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn hidden_followers_have_the_bounds_of_real_ones() {
+    assert_eq!(compare_hidden_with_real(&IsrProfile::ALL, 4), 6 * 33);
 }
 
 #[test]

@@ -269,6 +269,8 @@ fn restored(setting: &Setting, seen: &Step<'_>, actual_leo: [i64; 2]) -> Expande
     Expanded {
         leader,
         actual_leo,
+        mark: -1,
+        hidden_members: 0,
         now: seen.clock_ms,
     }
 }

@@ -8,7 +8,7 @@ use isrlab_models::Definitions;
 use isrlab_models::check::Request;
 use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR};
 use isrlab_models::isr::{
-    Behaviour, Budget, CHECK, Counter, Graph, OWN, Setting, Start, exact_bound, settings,
+    Behaviour, Budget, CHECK, Counter, Focus, Graph, OWN, Setting, Start, exact_bound, settings,
 };
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
@@ -66,7 +66,8 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
             let built_in = Setting {
                 reset: own.reset,
                 start: own.start,
-                reads: own.reads,
+                hidden: own.hidden,
+                focus: own.focus,
                 behaviour: own.behaviour,
                 ..Setting::of(isr_profile)
             };
@@ -143,7 +144,7 @@ fn unsafe_rules_violate_a_guarantee() {
         // These need a tick between two thresholds.
         "joins = 'base || (since_isr_change > 5s && since_isr_change < 7500ms)'",
         "joins = 'base || since_fetch < 2500ms'",
-        // This needs limited reads.
+        // This needs a slow follower.
         "joins = 'base || offset < previous_leo'",
         // This needs a minimum that an ISR can be below.
         "joins = 'base || min_isr > 1'",
@@ -154,14 +155,31 @@ fn unsafe_rules_violate_a_guarantee() {
 }
 
 #[test]
-fn a_rule_that_counts_replicas_gets_two_followers() {
-    for (joins, followers) in [("replicas >= 3", 2), ("isr_size < replicas", 1)] {
-        let values = values(&format!("joins = 'base || {joins}'"), "");
+fn a_rule_that_counts_replicas_gets_each_cluster_that_it_can_tell_apart() {
+    for (joins, options, expected) in [
+        ("lag < 1", "", &[(2, 1), (3, 1)][..]),
+        ("replicas == 5", "", &[(2, 1), (3, 1), (5, 1)]),
+        ("isr_size == 4", "", &[(2, 1), (3, 1), (4, 1), (5, 1)]),
+        (
+            "min_isr == 4",
+            "",
+            &[(2, 1), (2, 2), (3, 1), (3, 2), (3, 3), (4, 4)],
+        ),
+        (
+            "isr_size < min_isr",
+            "min.insync.replicas=3",
+            &[(3, 3), (4, 3)],
+        ),
+    ] {
+        let values = values(&format!("joins = 'base || {joins}'"), options);
         let settings = settings(&values).expect("the model has the rule");
-        assert!(
-            settings.iter().map(|it| it.followers).max() == Some(followers),
-            "{joins}"
+        let mut clusters = Vec::from_iter(
+            settings
+                .iter()
+                .map(|setting| (1 + setting.followers + setting.hidden, setting.min_isr)),
         );
+        clusters.dedup();
+        assert_eq!(clusters, expected, "{joins}");
     }
 }
 
@@ -227,16 +245,6 @@ fn invariants_have_exact_bounds() {
 }
 
 #[test]
-fn only_an_invariant_without_a_time_gets_limited_reads() {
-    for (within, expected) in [("", true), ("within = '5s'", false)] {
-        let rule = format!("[[invariant]]\nname = 'own'\ncondition = 'in_isr'\n{within}");
-        let settings = settings(&values(&rule, "")).expect("the model has the invariant");
-        let is_limited = |it: &Setting| OWN[0].applies_to(it) && it.reads.is_some();
-        assert_eq!(settings.iter().any(is_limited), expected, "{within}");
-    }
-}
-
-#[test]
 fn a_rule_is_dropped_with_its_last_setting() {
     let settings = settings(&values(library("hybrid"), "")).expect("the model has the rule");
     let custom = Arc::downgrade(settings[0].custom.as_ref().expect("a custom rule"));
@@ -287,7 +295,12 @@ fn an_invariant_enlarges_no_other_search() {
         (Some("fresh"), 1, 3, 1_000),
     ];
     assert_eq!(
-        Vec::from_iter(settings.iter().filter(|it| it.reads.is_none()).map(scale)),
+        Vec::from_iter(
+            settings
+                .iter()
+                .filter(|setting| setting.hidden == 0 && setting.focus == Focus::Membership)
+                .map(scale)
+        ),
         expected
     );
 }

@@ -117,6 +117,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
 fn describe(result: &PropertyResult) -> String {
     let verdict = result.verdict.name();
     match (result.value.as_deref(), result.counterexample_states) {
+        _ if result.is_unconfirmed => "possibly violated".to_owned(),
         (Some("unbounded"), _) => format!("{verdict}: no limit"),
         (Some(value), _) => format!("{verdict}: {value} {}", result.unit.unwrap_or_default()),
         (None, Some(states)) => format!("violated after {} steps", states - 1),
@@ -332,7 +333,7 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
             match check.profile_noun {
                 "formula" => "Passed with a warning (!): these violations are known.",
                 _ => {
-                    "Passed with a warning (!): these violations are known. With --profile, they fail the command."
+                    "Passed with a warning (!): these violations are known. With --profile, a guarantee's ✗ fails."
                 }
             }
         }
@@ -382,6 +383,11 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
     if view.counterexamples.is_some() {
         return check.selected_cells().filter_map(block).collect();
     }
+    if view.properties.is_empty() && !check.fails() {
+        // Only the user can judge whether a real cluster takes these steps.
+        return check.unconfirmed().find_map(block).into_iter().collect();
+    }
+
     let first = |name: &String| {
         let found = check
             .selected_cells()

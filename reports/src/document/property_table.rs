@@ -66,7 +66,9 @@ impl Entry {
         };
         let (mark, text) = match result.verdict {
             Verdict::NotTested => (Mark::Inconclusive, "not tested"),
-            Verdict::Violated if sentence.allowed => (Mark::Warning, &*result.detail),
+            Verdict::Violated if sentence.allowed || result.known_bug.is_some() => {
+                (Mark::Warning, &*result.detail)
+            }
             verdict => (mark(verdict), &*result.detail),
         };
         Entry {
@@ -249,7 +251,7 @@ impl PropertyTable {
             .iter()
             .any(|it| it.text.starts_with(|c: char| c.is_ascii_digit()));
         marks
-            .chain(has_value.then(|| "A value beside a mark is the worst case.".to_owned()))
+            .chain(has_value.then(|| "Values are worst cases.".to_owned()))
             .join(" ")
     }
 

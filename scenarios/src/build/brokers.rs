@@ -118,7 +118,19 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
         PartialOrd::lt,
         at.entry("fetches"),
     )?;
+    if table.fetch_records.is_some() {
+        let Some(times) = &table.fetches else {
+            return at.refuse(
+                "fetch.records",
+                "needs `fetches`",
+                "one number for each time in `fetches`",
+            );
+        };
+        at.require_length("fetch.records", times.len())?;
+    }
+
     let mut spec = BrokerSpec {
+        fetch_records: table.fetch_records.clone().unwrap_or_default(),
         isr_check_first: table.isr_check_first.map(Duration::time),
         fetch_arrivals: table.fetches.as_deref().map(Duration::times),
         handover_time: table.handover_time.map(Into::into),

@@ -83,6 +83,10 @@ pub struct Broker {
     /// skipped while the previous fetch waits for its response. After the last time it stops
     /// fetching. Default: the first at `first.fetch`, then one after each response.
     pub fetches: Option<Vec<Duration>>,
+    /// For each time in `fetches`: the most records that this fetch reads from a partition, even if that splits a
+    /// batch. Default: as many as fit.
+    #[serde(rename = "fetch.records")]
+    pub fetch_records: Option<Vec<u32>>,
     /// Time from the start of its process until it registers with the controller. Default: from 2.25 s
     /// to 3.75 s, at random; 3 s if `timer.phases` is `fixed`.
     #[serde(rename = "startup.time")]

@@ -377,6 +377,8 @@ pub struct BrokerSpec {
     /// A time is skipped if the previous fetch is still in flight. Fetching stops after the last
     /// time.
     pub fetch_arrivals: Option<Vec<SimTime>>,
+    /// For each of `fetch_arrivals`, the most records that the fetch reads from a partition. Empty for no limit.
+    pub fetch_records: Vec<u32>,
     /// The clock that it uses for LogAppendTime and to validate CreateTime.
     pub clock: ClockSpec,
     /// From the start of its process until it registers and has loaded its logs.
@@ -417,6 +419,7 @@ impl BrokerSpec {
             first_fetch: SimTime::ZERO,
             isr_check_first: None,
             fetch_arrivals: None,
+            fetch_records: Vec::new(),
             clock: ClockSpec::default(),
             startup_time: Self::startup_around(SimDuration::from_secs(3)),
             recovery_time: Distribution::Constant(SimDuration::ZERO),

@@ -20,7 +20,8 @@ use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::membership::LagLimits;
 use crate::protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,
-    PartitionConfig, PartitionSegments, Proposal, Replica, ReplicaIndex, fetcher_number, setup,
+    PartitionConfig, PartitionSegments, Proposal, ReadLimit, Replica, ReplicaIndex, fetcher_number,
+    setup,
 };
 use crate::protocol::partition::Epochs;
 use crate::protocol::profile::Defect;
@@ -422,7 +423,25 @@ fn config(spec: &ClusterSpec) -> Config {
         },
         brokers: spec.brokers.len(),
         partitions,
+        read_limits: read_limits(spec),
     }
+}
+
+fn read_limits(spec: &ClusterSpec) -> Vec<ReadLimit> {
+    let mut limits = Vec::new();
+    for broker in &spec.brokers {
+        let times = broker.fetch_arrivals.iter().flatten();
+        limits.extend(
+            times
+                .zip(&broker.fetch_records)
+                .map(|(&from, &records)| ReadLimit {
+                    follower: spec.broker_index(broker.id),
+                    from,
+                    records,
+                }),
+        );
+    }
+    limits
 }
 
 /// Divides each broker's page cache equally among its partitions that have a producer.

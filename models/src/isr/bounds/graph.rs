@@ -19,14 +19,17 @@ pub(crate) struct Edge {
     pub effect: Effect,
 }
 
-/// All reachable states of a setting, indexed in breadth-first order, and all transitions.
+/// The reachable states of a setting, indexed in breadth-first order, and their transitions.
+///
+/// While the graph is incomplete, its last states have no edges. Each of its paths is still a run of the setting.
 #[derive(Debug)]
 pub struct Graph {
     pub(crate) setting: Setting,
     pub(crate) states: Vec<State>,
+    index_of: AHashMap<State, u32>,
     /// The number of initial states. They come first.
     pub(crate) initial: usize,
-    /// For each state, the index of its first edge; then the number of edges.
+    /// For each explored state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
     pub(crate) edges: Vec<Edge>,
     /// For each state, its predecessor on a shortest path and the action from there. The entries of
@@ -41,46 +44,78 @@ impl Graph {
     /// The limit that stopped the search. The memory limit applies to the whole process, on Linux
     /// only.
     pub fn explore(setting: &Setting, budget: &Budget<'_>) -> Result<Graph, StopReason> {
-        let mut index_of: AHashMap<State, u32> = AHashMap::default();
-        let mut graph = Graph {
-            setting: setting.clone(),
-            states: Vec::new(),
-            initial: 0,
-            first_edge: vec![0],
-            edges: Vec::new(),
-            parents: Vec::new(),
-        };
-        for state in initial_states_within(setting, budget)? {
-            budget.poll(graph.states.len())?;
-            index_of.insert(state, graph.states.len() as u32);
-            graph.parents.push((u32::MAX, Action::Tick));
-            graph.states.push(state);
-        }
-        graph.initial = graph.states.len();
-        let mut at = 0;
-        while at < graph.states.len() {
-            budget.poll_states(at, graph.states.len())?;
-            let state = graph.states[at];
-            for_each_step(setting, &state, |action, effect, next| {
-                let new_index = graph.states.len() as u32;
-                let to = *index_of.entry(next).or_insert(new_index);
-                if to == new_index {
-                    graph.states.push(next);
-                    graph.parents.push((at as u32, action));
-                }
-                graph.edges.push(Edge { to, action, effect });
-            });
-            graph
-                .first_edge
-                .push(u32::try_from(graph.edges.len()).map_err(|_| StopReason::Memory)?);
-            at += 1;
-        }
+        let mut graph = Graph::start(setting, usize::MAX, budget)?;
+        graph.grow(usize::MAX, budget)?;
         Ok(graph)
     }
 
+    /// Returns a graph with only the initial states, unless there are more than about `max_states`.
+    pub(crate) fn start(
+        setting: &Setting,
+        max_states: usize,
+        budget: &Budget<'_>,
+    ) -> Result<Graph, StopReason> {
+        let states = initial_states_within(setting, max_states, budget)?;
+        let mut index_of = AHashMap::default();
+        for (index, &state) in states.iter().enumerate() {
+            budget.poll(index)?;
+            index_of.insert(state, index as u32);
+        }
+
+        Ok(Graph {
+            setting: setting.clone(),
+            index_of,
+            initial: states.len(),
+            first_edge: vec![0],
+            edges: Vec::new(),
+            parents: vec![(u32::MAX, Action::Tick); states.len()],
+            states,
+        })
+    }
+
+    /// Explores further states, until the graph is complete or has more than `max_states`.
+    pub(crate) fn grow(
+        &mut self,
+        max_states: usize,
+        budget: &Budget<'_>,
+    ) -> Result<(), StopReason> {
+        while !self.is_complete() {
+            let at = self.explored();
+            budget.poll_states(at, self.states.len())?;
+            if self.states.len() > max_states {
+                return Ok(());
+            }
+
+            let state = self.states[at];
+            for_each_step(&self.setting, &state, |action, effect, next| {
+                let new_index = self.states.len() as u32;
+                let to = *self.index_of.entry(next).or_insert(new_index);
+                if to == new_index {
+                    self.states.push(next);
+                    self.parents.push((at as u32, action));
+                }
+                self.edges.push(Edge { to, action, effect });
+            });
+            let edges = u32::try_from(self.edges.len()).map_err(|_| StopReason::Memory)?;
+            self.first_edge.push(edges);
+        }
+
+        // The analysis needs the memory.
+        self.index_of = AHashMap::default();
+        Ok(())
+    }
+
+    /// Returns the number of states that have their edges.
+    fn explored(&self) -> usize {
+        self.first_edge.len() - 1
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.explored() == self.states.len()
+    }
+
     pub(crate) fn edges(&self, state: u32) -> &[Edge] {
-        let at = state as usize;
-        &self.edges[self.first_edge[at] as usize..self.first_edge[at + 1] as usize]
+        &self.edges[self.first_edge(state)..self.first_edge(state + 1)]
     }
 
     /// Returns each edge with the index of the state that it leaves.
@@ -91,7 +126,7 @@ impl Graph {
 
     /// Returns the index in [`Graph::all_edges`] of a state's first edge.
     pub(crate) fn first_edge(&self, state: u32) -> usize {
-        self.first_edge[state as usize] as usize
+        self.first_edge[self.explored().min(state as usize)] as usize
     }
 
     /// Returns the initial state and the actions of a shortest path to a state.

@@ -1,15 +1,13 @@
 //! Confirms the graph analysis. One search by stateright must reach each finite bound, and exceed none. Each cycle is
 //! executed.
 
-use std::sync::Arc;
-
-use isrlab_checker::{PropertyReport, Report, Verdict, retrace};
+use isrlab_checker::{Report, Verdict, retrace};
 use itertools::Itertools;
 
 use super::Bound;
 use super::cycle::Cycle;
 use crate::check::budget::Budget;
-use crate::isr::counter::{Counter, Step};
+use crate::isr::counter::{Counter, Limit, Step};
 use crate::isr::model::{IsrModel, Monitor};
 use crate::isr::setting::Setting;
 use crate::isr::step::{Action, is_enabled};
@@ -30,7 +28,8 @@ pub enum Mismatch {
 }
 
 /// Confirms the bounds of distinct counters. Returns the report of the search, and for each bound above 0 a run that
-/// reaches it. If a limit stopped the search, finite bounds are not confirmed and may have no run.
+/// reaches it. If a limit stopped the search, finite bounds are not confirmed and may have no run. A run is also
+/// missing if its appends are too small for its partial reads, which needs a rule that counts records.
 ///
 /// # Errors
 /// If a bound is wrong.
@@ -53,51 +52,94 @@ pub fn verify(
     let model = IsrModel {
         setting: setting.clone(),
         monitors: monitors.collect(),
-        seen_premises: Some(Arc::default()),
     };
-    let report = budget.search(&model);
+    let report = budget.search(&model, Vec::new());
     if report
         .property(IsrModel::EXACT.name)
         .is_some_and(|it| it.verdict == Verdict::Violated)
     {
         return Err(Mismatch::Exceeded);
     }
+
     let confirm = |&(counter, ref bound): &(&'static Counter, Bound)| {
-        let (value, expected) = match *bound {
-            Bound::Unbounded(ref cycle) => {
-                return unroll(setting, counter, cycle)
-                    .map(Some)
-                    .ok_or(Mismatch::NoGrowth(counter.info.name));
-            }
-            Bound::Never => (0, Verdict::NotTested),
-            Bound::Exactly(0) => (0, Verdict::Holds),
-            Bound::Exactly(value) => (value, Verdict::Violated),
+        let name = counter.info.name;
+        let expected = match bound {
+            Bound::Unbounded(cycle) => return endless_run(setting, counter, cycle),
+            Bound::Never => Verdict::NotTested,
+            Bound::Exactly(0) => Verdict::Holds,
+            Bound::Exactly(_) => Verdict::Violated,
         };
-        let PropertyReport {
-            verdict,
-            counterexample,
-            ..
-        } = report
-            .property(counter.info.name)
-            .expect("the model has it");
-        if ![expected, Verdict::Inconclusive].contains(verdict) {
-            return Err(Mismatch::NotConfirmed(counter.info.name));
+        let verdict = report.property(name).expect("the model has it").verdict;
+        if ![expected, Verdict::Inconclusive].contains(&verdict) {
+            return Err(Mismatch::NotConfirmed(name));
         }
-        Ok(counterexample.as_ref().map(|trace| {
-            let path = retrace(&model, trace).expect("a trace follows its own model");
-            Witness {
-                setting: setting.clone(),
-                counter,
-                value,
-                start: path[0].state.state,
-                actions: path.iter().filter_map(|step| step.action).collect(),
-                rounds: Vec::new(),
-            }
-        }))
+        Ok(discovered_run(&model, &report, counter))
     };
     let witnesses = bounds.iter().map(confirm).try_collect()?;
     Ok((report, witnesses))
 }
+
+/// Returns a run that violates a property, without a complete search. `bound` must exceed the property's limit, and
+/// may come from an incomplete graph. A run can be missing for the same reasons as in [`verify`].
+pub(crate) fn counterexample(
+    setting: &Setting,
+    counter: &'static Counter,
+    bound: &Bound,
+    budget: &Budget<'_>,
+) -> Result<Option<Witness>, Mismatch> {
+    if let Bound::Unbounded(cycle) = bound {
+        return endless_run(setting, counter, cycle);
+    }
+
+    let name = counter.info.name;
+    let model = IsrModel {
+        setting: setting.clone(),
+        monitors: vec![Monitor {
+            counter,
+            max: counter
+                .limit_in(setting)
+                .expect("a finite bound exceeds it"),
+            exact: None,
+        }],
+    };
+    let report = budget.search(&model, vec![name.to_owned()]);
+    match report.properties[0].verdict {
+        Verdict::Holds | Verdict::NotTested => Err(Mismatch::NotConfirmed(name)),
+        _ => Ok(discovered_run(&model, &report, counter)),
+    }
+}
+
+/// Returns the run in which stateright saw a counter exceed its monitor's maximum.
+fn discovered_run(model: &IsrModel, report: &Report, counter: &'static Counter) -> Option<Witness> {
+    let index = model
+        .monitors
+        .iter()
+        .position(|monitor| monitor.counter == counter)?;
+    let trace = report.properties[index].counterexample.as_ref()?;
+    let path = retrace(model, trace).expect("a trace follows its own model");
+
+    let witness = Witness {
+        setting: model.setting.clone(),
+        counter,
+        value: path.last()?.state.values[index],
+        start: path[0].state.state,
+        actions: path.iter().filter_map(|step| step.action).collect(),
+        rounds: Vec::new(),
+    };
+    witness.if_possible()
+}
+
+fn endless_run(
+    setting: &Setting,
+    counter: &'static Counter,
+    cycle: &Cycle,
+) -> Result<Option<Witness>, Mismatch> {
+    let witness = unroll(setting, counter, cycle).ok_or(Mismatch::NoGrowth(counter.info.name))?;
+    Ok(witness.if_possible())
+}
+
+/// An endless delay of a commit is shown for more than this many lag times. No built-in rule with one follower takes that long.
+const SHOWN_LAG_TIMES: u16 = 4;
 
 /// Repeats a cycle at least three times, and until the counter is above its limit. Returns `None` unless each round
 /// returns to its state with a larger value.
@@ -116,11 +158,16 @@ fn unroll(setting: &Setting, counter: &'static Counter, cycle: &Cycle) -> Option
     )?;
     let (.., ends_observed) = take(entry, &cycle.round)?;
     let tail = if ends_observed { &[] } else { &cycle.tail[..] };
+    let harmless = match counter.limit {
+        Limit::FiniteDelay => Some(SHOWN_LAG_TIMES * u16::from(setting.lag)),
+        _ => counter.limit_in(setting),
+    };
+
     let mut actions = cycle.prefix.clone();
     let mut rounds = Vec::new();
     let mut at = entry;
     let mut value = 0;
-    while rounds.len() < 3 || Some(value) <= counter.limit_in(setting) {
+    while rounds.len() < 3 || Some(value) <= harmless {
         at = take(at, &cycle.round).filter(|end| end.0 == entry.0)?;
         let (_, larger, observed) = take(at, tail)?;
         value = (observed && larger > value).then_some(larger)?;

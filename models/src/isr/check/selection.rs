@@ -8,29 +8,62 @@ use isrlab_sim::protocol::{NewLeaderReset, Profile};
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, iproduct};
 
+use super::table::MAX_REPLICAS;
 use crate::error::CheckError;
+use crate::isr::hidden::visible_counts;
 use crate::isr::properties;
-use crate::isr::setting::{Behaviour, Custom, LimitedReads, MAX_TICKS, Setting, Start};
+use crate::isr::setting::{Behaviour, Custom, Focus, MAX_TICKS, Setting, Start};
 use crate::parameter::{Values, in_range};
 
-/// Returns the settings that `check isr` searches for these values.
+/// Returns the settings that `check isr` searches for these values. It adds others to confirm a violation.
 ///
 /// # Errors
 /// If a value is out of range, or the model cannot represent one of the user's expressions.
 pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
-    let mut settings = Vec::from_iter(
-        defaults(values)?
-            .into_iter()
-            .flat_map(|base| settings_of(base, values)),
-    );
-    if !values.is_given("reads") {
-        let limited = settings
-            .iter()
-            .filter_map(|it| with_limited_reads(it, values));
-        settings.extend(limited.unique().collect_vec());
+    let mut settings = Vec::new();
+    for default in defaults(values)? {
+        let base = with_options(default, values);
+        base.validate()?;
+        for cluster in clusters(&base, values)? {
+            settings.extend(settings_of(&cluster, values));
+        }
     }
-    settings.iter().try_for_each(Setting::validate)?;
     Ok(settings)
+}
+
+/// Returns the settings with only real followers that can confirm or refute a violation in `setting`.
+pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> {
+    if setting.hidden != 1 {
+        return Vec::new();
+    }
+
+    let mut settings = vec![Setting {
+        followers: 2,
+        hidden: 0,
+        ..setting.clone()
+    }];
+
+    // From Kafka 3.7 on, a small ISR holds the high watermark back too. Unlike a follower, it can do that forever.
+    let may_freeze = setting
+        .custom
+        .as_deref()
+        .is_some_and(|custom| custom.may_freeze);
+    let min_isr = if setting.reads(StateQuantity::MinIsr) {
+        setting.min_isr
+    } else {
+        // The rule cannot tell a larger minimum from 2.
+        values.definitions.min_isr().unwrap_or(2).min(2)
+    };
+    if may_freeze && setting.focus == Focus::Membership && min_isr > 1 {
+        settings.push(Setting {
+            followers: min_isr as u8 - 1,
+            hidden: 0,
+            min_isr,
+            freezes: true,
+            ..setting.clone()
+        });
+    }
+    settings
 }
 
 /// Returns the profiles to check, each with the index of the user's rule on top of it.
@@ -151,37 +184,85 @@ fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
     })
 }
 
-/// Returns a setting for each number of followers, start and behaviour. `base` has the defaults.
-fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
+/// Overrides the defaults of a rule with the user's options.
+fn with_options(default: Setting, values: &Values) -> Setting {
     let number = |name, default: u8| values.optional(name).unwrap_or(default);
-    let backlog = values.number("backlog");
-    let reads = values
-        .optional("reads")
-        .map(|records| LimitedReads { records, backlog });
     let steady = values.is_given("steady");
-    let base = Setting {
-        reads,
-        alike: reads.is_some(),
-        gap: number("gap", (base.lag / 2).max(1)),
-        writes: number(
-            "writes",
-            if steady || reads.is_some() {
-                1
-            } else {
-                base.writes
-            },
-        ),
+    Setting {
+        followers: number("followers", 1),
+        gap: number("gap", (default.lag / 2).max(1)),
+        writes: number("writes", if steady { 1 } else { default.writes }),
         steady,
         messages_max: values.number("messages"),
-        period: number("period", base.period),
-        ..base
+        period: number("period", default.period),
+        ..default
+    }
+}
+
+/// Returns `base` with each number of followers and each `min.insync.replicas`, the smallest cluster first.
+fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError> {
+    let with_real = |followers| Setting {
+        followers,
+        ..base.clone()
     };
-    let followers = match values.optional("followers") {
-        Some(count) => count..=count,
-        // Exact offsets make two followers too expensive for a default.
-        None if base.custom.is_none() && reads.is_some() => 1..=1,
-        None => 1..=base.custom.as_deref().map_or(2, |custom| custom.followers),
+    let with_hidden = |hidden| Setting {
+        hidden,
+        ..base.clone()
     };
+    let given_min_isr = values.definitions.min_isr();
+    let reads_min_isr = base.reads(StateQuantity::MinIsr);
+
+    let sizes = match base.custom.as_deref() {
+        _ if values.is_given("followers") => vec![base.clone()],
+        // An invariant can relate any quantities, so hidden followers would often violate it.
+        Some(custom) if custom.invariant.is_some() => {
+            (1..=custom.followers).map(with_real).collect()
+        }
+        Some(custom) if custom.counts_replicas => {
+            let fewest = given_min_isr.filter(|_| reads_min_isr).unwrap_or(1);
+            if fewest > MAX_REPLICAS.into() {
+                return Err(CheckError::Unrepresentable(format!(
+                    "a min.insync.replicas of {fewest}; accepted is 1 to {MAX_REPLICAS}"
+                )));
+            }
+            ((fewest as u8).max(2)..=MAX_REPLICAS)
+                .map(|replicas| with_hidden(replicas - 2))
+                .collect()
+        }
+        _ => vec![base.clone(), with_hidden(1)],
+    };
+
+    let mut clusters: Vec<Setting> = Vec::new();
+    for size in sizes {
+        let minimums = match given_min_isr {
+            Some(given) => given..=given,
+            None if !reads_min_isr => 1..=1,
+            // With Kafka's default of 1, the ISR is never below the minimum.
+            None if base.own_invariant().is_some() => 2..=2,
+            None => 1..=size.replicas().into(),
+        };
+        for min_isr in minimums {
+            let cluster = Setting {
+                min_isr,
+                ..size.clone()
+            };
+            if !is_covered(&cluster, &clusters) {
+                clusters.push(cluster);
+            }
+        }
+    }
+    Ok(clusters)
+}
+
+/// Whether one of the `smaller` clusters has all runs of this one. A cluster that real followers can confirm always stays.
+fn is_covered(cluster: &Setting, smaller: &[Setting]) -> bool {
+    let counts = visible_counts(cluster);
+    let covers = |other: &Setting| other.hidden > 0 && counts.is_subset(&visible_counts(other));
+    cluster.hidden > 1 && smaller.iter().any(covers)
+}
+
+/// Returns a setting of one cluster for each start, behaviour and focus.
+fn settings_of(cluster: &Setting, values: &Values) -> Vec<Setting> {
     let behaviours = if values.is_given("behaviour") {
         values.chosen("behaviour", &Behaviour::ALL, Behaviour::name)
     } else {
@@ -189,23 +270,29 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
         vec![Behaviour::Diligent, Behaviour::Returning]
     };
     let starts = values.chosen("start", &Start::ALL, Start::name);
-    let counts_faults = base
-        .custom
-        .as_ref()
-        .is_some_and(|it| it.reads(StateQuantity::Faults.name()));
+
     let mut settings = Vec::new();
-    for (followers, start, behaviour) in iproduct!(followers, starts, behaviours) {
-        for reset in resets(&base, start) {
+    for (start, behaviour) in iproduct!(starts, behaviours) {
+        for reset in resets(cluster, start) {
             let setting = Setting {
-                followers,
                 start,
                 behaviour,
                 reset,
-                ..base.clone()
+                ..cluster.clone()
             };
             settings.push(setting.clone());
-            // There is no fault only if the second follower is diligent too.
-            if counts_faults && followers == 2 && !base.alike && behaviour != Behaviour::Any {
+
+            if setting.own_invariant().is_none() && setting.may_stop() {
+                settings.push(Setting {
+                    focus: Focus::RecordAge,
+                    behaviour: Behaviour::Any,
+                    ..setting
+                });
+            } else if setting.reads(StateQuantity::Faults)
+                && setting.followers == 2
+                && behaviour != Behaviour::Any
+            {
+                // There is no fault only if the second follower is diligent too.
                 settings.push(Setting {
                     alike: true,
                     ..setting
@@ -213,7 +300,7 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
             }
         }
     }
-    settings
+    settings.into_iter().unique().collect()
 }
 
 /// Returns the ways in which a new leader resets its followers. KAFKA-4485 was merged with one that KAFKA-4441
@@ -226,27 +313,4 @@ fn resets(base: &Setting, start: Start) -> Vec<NewLeaderReset> {
         }
         _ => vec![base.reset],
     }
-}
-
-/// Returns a setting in which a fetch reads only one batch, if `setting` is the one to derive it
-/// from. It tests the safety of the user's rule, or an invariant without `within`.
-fn with_limited_reads(setting: &Setting, values: &Values) -> Option<Setting> {
-    let custom = setting.custom.as_deref()?;
-    let is_needed = match &custom.invariant {
-        // Its follower may stop, so there is always a fault.
-        Some(own) => own.invariant.within.is_none() && !custom.reads(StateQuantity::Faults.name()),
-        None => custom.rule.is_some(),
-    };
-    // After a fetch, the follower can still lack more than every constant.
-    let backlog = (custom.abstraction.far() + 2).max(setting.writes);
-    let is_source = setting.start == Start::Established && setting.behaviour != Behaviour::Diligent;
-    (is_needed && is_source).then_some(Setting {
-        reads: Some(LimitedReads {
-            records: 1,
-            backlog,
-        }),
-        writes: values.optional("writes").unwrap_or(setting.writes.max(2)),
-        behaviour: Behaviour::Any,
-        ..setting.clone()
-    })
 }

@@ -7,10 +7,12 @@ use isrlab_sim::protocol::IsrProfile::*;
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
+use super::plan::Task;
+use super::table::clusters;
 use crate::check::Results;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
 use crate::isr::counter::Counter;
-use crate::isr::properties::{self, G1, G2, STAYS_IN_ISR};
+use crate::isr::properties::{self, EARLIER_COMMITS, G1, G2, STAYS_IN_ISR};
 use crate::isr::setting::{Setting, Start};
 use crate::text::{counted, listed};
 
@@ -27,61 +29,104 @@ pub(super) fn origin(setting: &Setting) -> &'static str {
     }
 }
 
+/// Returns the rules under which a built-in property has this verdict.
+fn rules_with<'a>(results: &'a Results, counter: &Counter, verdict: Verdict) -> Vec<&'a str> {
+    let rows = results
+        .sentences
+        .iter()
+        .filter(|row| row.property == counter.info.name);
+    rows.flat_map(|row| row.profiles_with(verdict)).collect()
+}
+
 pub(super) fn summarize(results: &mut Results) {
-    let rules = |counter: &Counter, verdict| {
-        let sentence = results
-            .sentences
-            .iter()
-            .find(|it| it.property == counter.info.name);
-        sentence.map_or(Vec::new(), |it| it.profiles_with(verdict))
-    };
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
     if results.survey
-        && rules(STAYS_IN_ISR, Verdict::Violated).contains(&Pre4485.name())
-        && rules(STAYS_IN_ISR, Verdict::Holds).contains(&Post4485.name())
+        && rules_with(results, STAYS_IN_ISR, Verdict::Violated).contains(&Pre4485.name())
+        && rules_with(results, STAYS_IN_ISR, Verdict::Holds).contains(&Post4485.name())
     {
         lines.push("Kafka's fix works. In runs without an election, pre-4485 can remove a follower that keeps up, and post-4485 cannot.".to_owned());
         violating.retain(|rule| *rule != Pre4485.name());
     }
     lines.extend(violating.iter().flat_map(|rule| failures(results, rule)));
-    if !results.survey {
-        lines.extend(passing(results));
-    } else if results.reports.iter().all(|it| it.is_complete()) {
-        let promises = [
-            (
-                G1,
-                "first",
-                "ISR members have recently had all committed records",
-            ),
-            (
-                G2,
-                "second",
-                "a follower that has recently read everything is in the ISR",
-            ),
-        ];
-        for (counter, ordinal, promise) in promises {
-            let kept = match rules(counter, Verdict::Holds) {
-                holding if holding.is_empty() => "No profile keeps it".to_owned(),
-                holding if holding.len() == results.origins.len() => {
-                    "Every profile keeps it".to_owned()
-                }
-                holding => format!("It holds under {}", listed(&holding, "and")),
-            };
-            lines.push(format!(
-                "The ticket's {ordinal} promise is that {promise} ({}). {kept}.",
-                counter.info.name
-            ));
-        }
+    if !results.fails() {
+        lines.extend(unconfirmed(results));
     }
+
+    if results.survey {
+        lines.extend(promise(
+            results,
+            G1,
+            "first",
+            "ISR members have recently had all committed records",
+        ));
+    } else {
+        lines.extend(passing(results));
+    }
+    lines.extend(promise(
+        results,
+        G2,
+        "second",
+        "a follower that has recently read everything is in the ISR",
+    ));
+
+    let mut excused = results
+        .matrix
+        .iter()
+        .filter(|cell| cell.is_excused && cell.verdict == Verdict::Violated);
+    if !results.survey && excused.any(|cell| cell.property == EARLIER_COMMITS.info.name) {
+        lines.push("Before 2.0.1, a follower can join a new leader's ISR without committed records (KAFKA-7128).".to_owned());
+    }
+
     results.summary.splice(..0, lines);
     results.secondary = &["high-watermark-advances", "g1-strict", "g2-at-removal"];
 }
 
+/// Says which rules keep one of the ticket's promises; `None` if the searches have not decided that.
+fn promise(results: &Results, counter: &Counter, ordinal: &str, text: &str) -> Option<String> {
+    let holding = rules_with(results, counter, Verdict::Holds);
+    let violating = rules_with(results, counter, Verdict::Violated);
+    let profiles = results
+        .matrix
+        .iter()
+        .map(|cell| &cell.profile)
+        .unique()
+        .count();
+    let kept = match (holding.len(), violating.len()) {
+        (0, 0) => return None,
+        (_, count @ 2..) if count == profiles => "No profile keeps it".to_owned(),
+        (count @ 2.., _) if count == profiles => "Every profile keeps it".to_owned(),
+        (_, 0) => format!("It is kept under {}", listed(&holding, "and")),
+        _ => format!("It is not kept under {}", listed(&violating, "or")),
+    };
+    Some(format!(
+        "The ticket's {ordinal} promise is that {text} ({}). {kept}.",
+        counter.info.name
+    ))
+}
+
+/// Says which guarantees have a violation that no run of real followers shows.
+fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
+    results.unconfirmed().map(|cell| {
+        let reason = match results.trace(cell) {
+            Some(_) => {
+                "The search found that only with hidden followers, which can do more than real ones"
+            }
+            None => "In the steps that the search found, a slow follower reads more records than were appended",
+        };
+        format!(
+            "Not confirmed: {} may violate {}. {reason}. Test the rule with `isrlab fuzz`.",
+            cell.profile, cell.property
+        )
+    })
+}
+
 /// Says what can go wrong under a rule, with a sentence for each guarantee that it violates.
 fn failures(results: &Results, rule: &str) -> Vec<String> {
-    let violated =
-        enforced(results).filter(|it| it.profiles_with(Verdict::Violated).contains(&rule));
+    let violated = enforced(results).filter(|row| {
+        row.promising_profiles_with(Verdict::Violated)
+            .contains(&rule)
+    });
     let sentences = violated.enumerate().map(|(index, sentence)| {
         let name = &sentence.property;
         let counter = properties::ALL.iter().find(|it| it.info.name == name);
@@ -96,13 +141,10 @@ fn failures(results: &Results, rule: &str) -> Vec<String> {
     sentences.collect()
 }
 
-/// Warns of events that a model leaves out, and of searches that did not finish. Each setting has one report.
-pub(super) fn warnings(
-    settings: &[Setting],
-    results: &Results,
-    default_timeout: Option<Duration>,
-) -> Vec<String> {
-    let skipped = settings.iter().filter_map(|setting| {
+/// Warns of events that a model leaves out, and of searches that did not finish.
+pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec<String> {
+    let settings = || tasks.iter().map(|task| &task.setting);
+    let skipped = settings().filter_map(|setting| {
         let interval = setting.custom.as_deref()?.skipped_interval.as_ref()?;
         Some(format!(
             "Warning: at --lag {} no event happens at {interval}, so {} can have more violations.",
@@ -110,29 +152,40 @@ pub(super) fn warnings(
             setting.subject()
         ))
     });
-    let has_two = settings.iter().any(|it| it.followers == 2);
-    let too_few = settings
-        .iter()
-        .filter(|it| !has_two && it.custom.as_ref().is_some_and(|own| own.followers == 2))
+    let has_two = settings().any(|setting| setting.replicas() > 2);
+    let too_few = settings()
+        .filter(|setting| !has_two && setting.custom.as_ref().is_some_and(|own| own.followers == 2))
         .map(|setting| {
             format!(
-                "Warning: {} counts replicas, so 1 follower may leave a clause untested. Use --followers 2.",
+                "Warning: {} counts replicas, so 1 follower may leave a clause untested. Omit --followers.",
                 setting.subject()
             )
         });
     let mut lines = skipped.chain(too_few).unique().collect_vec();
-    let reasons = results.reports.iter().map(|report| report.stopped);
-    let stopped = settings
-        .iter()
-        .zip(reasons.clone())
-        .filter(|(setting, reason)| {
-            setting.custom.is_some() && reason.is_some_and(|it| it != StopReason::Interrupt)
-        });
-    let subjects = stopped.map(|it| it.0.subject()).unique().join(", ");
+
+    let reason = |task: &Task| task.report.as_ref()?.stopped;
+    let is_skipped = |task: &Task| task.is_partial() && reason(task) == Some(StopReason::Found);
+    if tasks.iter().any(is_skipped) {
+        lines
+            .push("Large searches were skipped after a violation. --all finishes them.".to_owned());
+    }
+
+    let stopped = tasks.iter().filter(|task| {
+        let is_limited = !matches!(
+            reason(task),
+            None | Some(StopReason::Interrupt | StopReason::Found)
+        );
+        task.setting.custom.is_some() && is_limited
+    });
+    let subjects = stopped
+        .map(|task| task.setting.subject())
+        .unique()
+        .join(", ");
     if !subjects.is_empty() {
-        let limit = match default_timeout
-            .filter(|_| reasons.flatten().contains(&StopReason::Timeout))
-        {
+        let timed_out = tasks
+            .iter()
+            .any(|task| reason(task) == Some(StopReason::Timeout));
+        let limit = match default_timeout.filter(|_| timed_out) {
             Some(timeout) => format!(" The default limit is {timeout:?}; --timeout 10m lifts it."),
             None => String::new(),
         };
@@ -170,9 +223,7 @@ fn about(setting: &Setting) -> String {
         EpochStart => {
             "The released fix. To join, a follower also needs the records of earlier leaders."
         }
-        EqualLeo => {
-            "Today's rule. It has the fix, and never removes a follower known to have all records."
-        }
+        EqualLeo => "Today's rule. It has the released fix, and that of KAFKA-7128.",
     };
     about.to_owned()
 }
@@ -214,16 +265,13 @@ fn for_each_subject(settings: &[Setting], describe: fn(&[&Setting]) -> Vec<Strin
 /// Defines the times that the properties of one rule or invariant refer to.
 fn terms_of(settings: &[&Setting]) -> Vec<String> {
     let setting = settings[0];
-    let reads = setting.reads.map_or("all new records".to_owned(), |it| {
-        format!("up to {}", counted(setting.records(it.records), "record"))
-    });
     vec![
         format!(
             "A follower may stay behind for {} (replica.lag.time.max.ms).",
             setting.time(setting.lag)
         ),
         format!(
-            "A follower \"keeps up\" if it fetches {reads} at least every {}.",
+            "A follower \"keeps up\" if it fetches all new records at least every {}. A slow one reads fewer.",
             setting.time(setting.gap)
         ),
     ]
@@ -232,17 +280,6 @@ fn terms_of(settings: &[&Setting]) -> Vec<String> {
 /// Describes the settings of one rule or invariant.
 fn scope_of(settings: &[&Setting]) -> Vec<String> {
     let setting = settings[0];
-    let records = |batches: u8| counted(setting.records(batches), "record");
-    let followers = match settings
-        .iter()
-        .map(|it| it.followers)
-        .unique()
-        .collect_vec()[..]
-    {
-        [1] => "only 1 follower",
-        [_] => "2 followers",
-        _ => "1 or 2 followers",
-    };
     let mut starts = settings
         .iter()
         .map(|it| it.start)
@@ -251,46 +288,63 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
             Start::Established => "in sync",
             Start::Election => "with an election",
         });
-    let mut lines = vec![
-        format!(
-            "Each run has {followers}, and no time limit. It starts {}.",
-            starts.join(" or ")
-        ),
-        format!("Time passes in ticks of {}.", setting.time(1)),
-    ];
-    let (batch, far) = (setting.records(1), setting.abstraction().far());
-    if setting.steady || setting.writes < far || setting.reads.is_some() {
+    let mut lines = vec![format!(
+        "A ✓ covers {}, unless it says otherwise.",
+        clusters(settings)
+    )];
+    if settings.iter().any(|setting| setting.hidden > 0) {
+        lines.push("The time of commits-resume is for one follower.".to_owned());
+    }
+    lines.push(format!(
+        "Runs have any length, and start {}.",
+        starts.join(" or ")
+    ));
+    lines.push(format!(
+        "The results are for this replica.lag.time.max.ms, in ticks of {}.",
+        setting.time(1)
+    ));
+
+    if setting.limits_writes() {
         let quantifier = if setting.steady { "exactly" } else { "up to" };
+        let records = counted(setting.records(setting.writes), "record");
+        lines.push(format!("A tick appends {quantifier} {records}."));
+    } else if setting.steady {
+        lines.push("Every tick has an append.".to_owned());
+    }
+    let batch = setting.records(1);
+    if batch > 1 {
         lines.push(format!(
-            "A tick appends {quantifier} {}.",
-            records(setting.writes)
+            "Each append and each read has a multiple of {batch} records."
         ));
     }
-    let uses = |quantity: StateQuantity| {
-        setting
-            .custom
-            .as_deref()
-            .is_some_and(|it| it.reads(quantity.name()))
-    };
-    let leader = setting.leader();
-    let notes = [
-        setting.reads.map(|it| {
-            format!(
-                "The producer waits while a follower lacks {}.",
-                records(it.backlog)
-            )
-        }),
-        (!setting.reads_fast_enough()).then(|| {
-            "Such reads are slower than the producer, so a rule may be right to remove that follower."
-                .to_owned()
-        }),
-        (batch > 1).then(|| format!("Each append has a multiple of {batch} records.")),
-        (setting.isr_profile == MaxMessages)
-            .then(|| format!("replica.lag.max.messages is {}.", leader.lag.messages_max)),
-        uses(StateQuantity::MinIsr).then(|| format!("min_isr is {}.", leader.min_insync_replicas)),
-        uses(StateQuantity::Faults)
-            .then(|| "`faults` counts the followers that may stop fetching.".to_owned()),
-    ];
-    lines.extend(notes.into_iter().flatten());
+
+    if setting.isr_profile == MaxMessages {
+        lines.push(format!(
+            "replica.lag.max.messages is {}.",
+            setting.leader().lag.messages_max
+        ));
+    }
+    if setting.reads(StateQuantity::MinIsr) {
+        lines.push(
+            match settings
+                .iter()
+                .map(|setting| setting.min_isr)
+                .all_equal_value()
+            {
+                Ok(min_isr) => format!("min_isr is {min_isr}."),
+                Err(_) => "min_isr has each value up to the number of replicas.".to_owned(),
+            },
+        );
+    }
+    if setting.reads(StateQuantity::Faults) {
+        lines.push("`faults` counts the followers that may stop or be slow.".to_owned());
+    }
+    if setting.own_rule().is_some() {
+        lines.push(
+            "\"Under load\" means an append in every tick, even while earlier records wait."
+                .to_owned(),
+        );
+        lines.push("The model has no controller, and no events between two ticks. `isrlab fuzz --rule` tests both.".to_owned());
+    }
     lines
 }

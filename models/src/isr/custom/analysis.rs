@@ -67,7 +67,7 @@ enum Refusal {
     Writable,
     #[error("{0} does not exist, because the model has no broker ids; use `isrlab fuzz`")]
     BrokerId(&'static str),
-    #[error("no fault has a name; use `faults`, the number of followers that may stop fetching")]
+    #[error("no fault has a name; use `faults`, the number of followers that may stop or be slow")]
     NamedFault,
     #[error("{0} are not known once both are long; compare each with a duration")]
     SeveralAges(String),

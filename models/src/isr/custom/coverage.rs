@@ -1,8 +1,9 @@
 //! Finds the comparisons of the user's rule that had only one value in all searches.
 //!
-//! The results say nothing about the other value. For example, `isr_size <= 3` is never false in a
-//! model with three replicas.
+//! The results say nothing about the other value. For example, `isr_size <= 5` is never false,
+//! because no search has more replicas.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -13,8 +14,8 @@ use itertools::Itertools;
 
 use crate::check::budget::Budget;
 use crate::isr::bounds::graph::Graph;
-use crate::isr::state::expand;
-use crate::isr::step::advance_with;
+use crate::isr::setting::Setting;
+use crate::isr::step::{advance_with, prepare};
 
 /// Decides as the user's rule does. At each decision it records all comparisons of the clause.
 #[derive(Debug)]
@@ -32,24 +33,30 @@ impl RuleCoverage {
         }
     }
 
-    /// Repeats the steps of a graph, if its search checks the guarantees of this rule.
-    pub(crate) fn add(&self, graph: &Graph, budget: &Budget<'_>) -> Result<(), StopReason> {
+    /// Whether the search of a setting checks the guarantees of this rule.
+    pub(crate) fn is_tested_in(&self, setting: &Setting) -> bool {
+        setting
+            .own_rule()
+            .is_some_and(|rule| rule.name() == self.name())
+            && setting.own_invariant().is_none()
+    }
+
+    /// Repeats the steps of a graph, if it tests this rule.
+    pub(crate) fn add(
+        self: &Arc<Self>,
+        graph: &Graph,
+        budget: &Budget<'_>,
+    ) -> Result<(), StopReason> {
         let setting = &graph.setting;
-        if setting.own_rule().map(IsrRule::name) != Some(self.name())
-            || setting.own_invariant().is_some()
-        {
+        if !self.is_tested_in(setting) {
             return Ok(());
         }
-        let leader = setting.leader().with_rule(Some(self));
+
         let lacks_value = || self.seen.iter().flatten().any(|it| !it.load(Relaxed));
         for (step, (from, edge)) in graph.all_edges().take_while(|_| lacks_value()).enumerate() {
             budget.poll(step)?;
-            advance_with(
-                setting,
-                &leader,
-                &expand(setting, &graph.states[from]),
-                edge.action,
-            );
+            let (before, end) = prepare(setting, &graph.states[from], edge.action);
+            advance_with(setting, Some(self), &before, edge.action, end);
         }
         Ok(())
     }

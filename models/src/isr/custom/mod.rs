@@ -10,16 +10,17 @@ pub(super) mod invariant;
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::membership::{Clause, LagLimits, RuleQuantity};
-use isrlab_sim::protocol::{Profile, TimeMs};
-use isrlab_sim::spec::invariant::{Invariant, StateQuantity};
+use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
+use isrlab_sim::spec::invariant::Invariant;
 use itertools::Itertools;
 
 use self::analysis::{Analysis, Compared, Threshold};
+use super::hidden::counts_replicas;
 use super::setting::{Abstraction, Custom, MAX_TICKS, OwnInvariant};
 use crate::error::CheckError;
 use crate::parameter::Values;
 
-/// The largest constant in batches. Eight offsets with such gaps still fit into a byte.
+/// The largest constant in batches. Nine offsets with such gaps, and a new one between them, still fit into a byte.
 const MAX_BATCHES: i64 = 24;
 
 /// A longer `within` counts as this many ticks. No finite bound is that large.
@@ -51,7 +52,6 @@ impl Custom {
             Some(own) => own.on(base),
             None => base.clone(),
         };
-        let settings = &definitions.settings;
         let defaults = profile.defaults;
         let lag_ms = definitions
             .lag_time_ms()
@@ -81,12 +81,6 @@ impl Custom {
         let shortest = analysis.shortest_interval();
         let lag = values.optional("lag");
         let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), lag)?;
-        // With Kafka's default of 1, the ISR is never below the minimum.
-        let min_isr = if analysis.quantities.contains(StateQuantity::MinIsr.name()) {
-            2
-        } else {
-            defaults.min_insync_replicas
-        };
         let batch = choose_batch(&records)?;
 
         let largest = |compared, unit: i64| {
@@ -111,9 +105,17 @@ impl Custom {
                 fetch_cap: cap(RuleQuantity::SinceFetch),
                 isr_change_cap: cap(RuleQuantity::SinceIsrChange),
                 timer_cap: cap(RuleQuantity::Timer),
+                keeps_partial_reads: analysis
+                    .quantities
+                    .contains(RuleQuantity::PreviousLeo.name())
+                    || own.is_some_and(|own| {
+                        own.rule.clause(Clause::CaughtUpAtPreviousFetch).is_some()
+                    }),
             },
             limits,
-            min_isr: settings.get("min.insync.replicas").unwrap_or(min_isr),
+            may_freeze: base.high_watermark_frozen_below_min_isr
+                || base.name() == IsrProfile::EqualLeo.name(),
+            counts_replicas: own.is_some_and(|own| counts_replicas(&own.rule)),
             waits_for_min_isr: rule
                 .and_then(|(_, own)| own.rule.clause(Clause::HighWatermarkWaits))
                 .is_some_and(|clause| clause.quantities().contains(&RuleQuantity::MinIsr)),

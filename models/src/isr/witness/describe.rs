@@ -5,7 +5,8 @@ use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
 
 use crate::isr::counter::Limit;
 use crate::isr::model::{IsrModel, Monitor, MonitoredState};
-use crate::isr::state::UNKNOWN;
+use crate::isr::setting::{Behaviour, Focus};
+use crate::isr::state::{State, UNKNOWN};
 use crate::isr::step::Action;
 use crate::macros::action_kinds_from_variants;
 use crate::text::counted;
@@ -18,6 +19,32 @@ impl IsrModel {
             0 => "the leader's log end".to_owned(),
             _ => format!("the leader's log end − {}", self.setting.records(distance)),
         }
+    }
+
+    /// Returns the variables that only some settings have.
+    fn optional_variables(&self, state: &State) -> Vec<Variable> {
+        let setting = &self.setting;
+        let offset = |name: &str, distance| match distance {
+            UNKNOWN => Variable::new(name, "not tracked"),
+            _ => Variable::new(name, self.format_below_leo(distance)),
+        };
+
+        let mut variables = Vec::new();
+        if !setting.is_established() {
+            variables.push(offset("start of the leader's epoch", state.epoch_start));
+        }
+        if setting.focus == Focus::RecordAge {
+            variables.push(offset("end of the timed record", state.mark));
+        } else if !setting.is_established() {
+            variables.push(offset("end of the previous leader's commits", state.mark));
+        }
+        if self.has_kind("resize") {
+            variables.push(Variable::new(
+                "other followers in the ISR",
+                state.hidden_members,
+            ));
+        }
+        variables
     }
 
     /// Formats an age that saturates at `cap` ticks.
@@ -40,7 +67,16 @@ impl Describe for IsrModel {
     action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
-        kind != "return" || self.setting.may_recover()
+        let setting = &self.setting;
+        match kind {
+            "return" => setting.may_recover(),
+            "slow-fetch" => (0..setting.followers.into())
+                .any(|index| setting.behaviour_of(index) != Behaviour::Diligent),
+            "mark" => setting.focus == Focus::RecordAge,
+            "commit" => setting.hidden > 0,
+            "resize" => setting.hidden > 0 && setting.counts_replicas(),
+            _ => true,
+        }
     }
 
     fn title(&self) -> String {
@@ -71,6 +107,8 @@ impl Describe for IsrModel {
                 setting.time(until_check),
             ),
         ];
+        variables.extend(self.optional_variables(state));
+
         let kept = setting.abstraction();
         for (broker, follower) in (2..).zip(&state.followers[..setting.followers.into()]) {
             let offsets = [

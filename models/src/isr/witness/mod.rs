@@ -1,6 +1,7 @@
 //! A run that reaches the bound of a counter, and its story in Kafka's terms.
 
 mod describe;
+mod offsets;
 pub(super) mod scenario;
 pub(super) mod schedule;
 
@@ -11,12 +12,14 @@ use isrlab_sim::protocol::{IsrProfile, ReplicaSet};
 use itertools::Itertools;
 use strum::VariantNames;
 
+use self::offsets::concrete_run;
 use self::schedule::{Schedule, Snapshot};
 use super::counter::{Counter, End, Limit};
+use super::properties::EARLIER_COMMITS;
 use super::setting::{Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect, step};
-use crate::text::{broker, capitalize, or_unknown};
+use crate::text::{broker, capitalize, counted, or_unknown};
 
 /// A run at whose end a counter has its largest value. It is a counterexample if that is above the counter's limit.
 #[derive(Clone, Debug, PartialEq)]
@@ -33,6 +36,11 @@ pub struct Witness {
 }
 
 impl Witness {
+    /// Returns the run if real offsets fit all of its steps.
+    pub(crate) fn if_possible(self) -> Option<Self> {
+        concrete_run(&self.setting, &self.start, &self.actions).map(|_| self)
+    }
+
     /// Whether the run violates the property.
     pub(crate) fn violates(&self) -> bool {
         !self.rounds.is_empty()
@@ -104,6 +112,7 @@ impl Witness {
             tick: end.tick,
             effect: self.last_step().0,
             value: self.value,
+            marked_record: end.mark - 1,
         });
         if let Limit::Own(index) = self.counter.limit {
             let offset = or_unknown(Some(end.known_leo[index]).filter(|&it| it >= 0));
@@ -113,13 +122,29 @@ impl Witness {
                 caught_up(setting, end, index)
             );
         }
-        let forever = if self.rounds.is_empty() {
-            ""
-        } else {
-            " This can go on forever."
+        // A cycle can split the same records into more and more parts.
+        let splits =
+            |action: &Action| matches!(action, Action::SlowFetch(_, position) if position.room > 0);
+        let forever = match self.rounds.first() {
+            None => "",
+            Some(round) if self.actions[round.clone()].iter().any(splits) => {
+                " With larger appends, this can go on for any length of time."
+            }
+            Some(_) => " This can go on forever.",
         };
+
         let mut sentences = vec![format!("At {} {finding}.{forever}", setting.time(end.tick))];
-        sentences.extend(self.counter.shows_commits.then(|| describe_state(end)));
+        sentences.extend(
+            self.counter
+                .shows_commits
+                .then(|| describe_state(setting, end)),
+        );
+        if setting.hidden > 0 {
+            sentences.push(
+                "This run is not confirmed: real followers may be unable to have these effects."
+                    .to_owned(),
+            );
+        }
         sentences
     }
 }
@@ -138,7 +163,7 @@ impl Story<'_> {
     fn start(&self) -> String {
         let setting = &self.witness.setting;
         let state = &self.states[0];
-        let leader = match setting.start {
+        let mut text = match setting.start {
             Start::Established if setting.followers == 1 => {
                 "Broker 1 is the leader, and its follower, broker 2, is caught up.".to_owned()
             }
@@ -153,18 +178,43 @@ impl Story<'_> {
                 format!(
                     "Broker 1 has just been elected. In its view {}. {}",
                     (0..state.actual_leo.len()).map(follower).join(", and "),
-                    describe_state(state)
+                    describe_state(setting, state)
                 )
             }
         };
-        format!("{leader} {}", describe_rule(setting))
+
+        if self.witness.counter == EARLIER_COMMITS {
+            text += &format!(
+                " The previous leader has committed {}.",
+                records(0..state.mark)
+            );
+        }
+        if setting.freezes {
+            text += &format!(
+                " As in Kafka 3.7 and later, the leader commits nothing while the ISR has fewer than {} members.",
+                setting.min_isr
+            );
+        }
+        if setting.hidden > 0 {
+            let others = if setting.counts_replicas() {
+                counted(setting.hidden, "other follower") + ", at first outside the ISR"
+            } else {
+                "other followers".to_owned()
+            };
+            text +=
+                &format!(" The partition also has {others}. These steps show only their effects.");
+        }
+        format!("{text} {}", describe_rule(setting))
     }
 
-    /// Whether the action at `index` is a tick, or an ISR check without an effect.
+    /// Whether the action at `index` is a tick, a mark, or an ISR check without an effect.
     fn is_idle(&self, index: usize) -> bool {
         let [before, after] =
             [index, index + 1].map(|it| (self.states[it].isr, self.states[it].high_watermark));
-        matches!(self.witness.actions[index], Action::Tick | Action::Check) && before == after
+        matches!(
+            self.witness.actions[index],
+            Action::Tick | Action::Mark | Action::Check
+        ) && before == after
     }
 
     /// Adds the steps for the actions at these indices.
@@ -184,7 +234,8 @@ impl Story<'_> {
             if pause_end == index || is_last && ticks == 0 {
                 let mut text = capitalize(&describe_action(setting, actions[index], before, after));
                 let committed = before.high_watermark..after.high_watermark;
-                if self.witness.counter.shows_commits && !committed.is_empty() {
+                let shows_commits = self.witness.counter.shows_commits || setting.hidden > 0;
+                if shows_commits && !committed.is_empty() {
                     text += &format!(". The leader commits {}", records(committed));
                 }
                 self.push(format!("{at}: {text}."), Some(actions[index]), end);
@@ -219,9 +270,11 @@ impl Story<'_> {
         );
         let sender = action.and_then(|action| match action {
             Action::Append(_) => Some(PRODUCER.to_owned()),
-            Action::Fetch(slot) | Action::Return(slot) => Some(broker(slot)),
-            Action::Check => Some(broker(0u8)),
-            Action::Tick => None,
+            Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
+                Some(broker(slot))
+            }
+            Action::Check | Action::Commit(_) | Action::Resize(_) => Some(broker(0u8)),
+            Action::Tick | Action::Mark => None,
         });
         self.steps.push(Step {
             number: self.steps.len(),
@@ -287,9 +340,16 @@ fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
     )
 }
 
-fn describe_state(state: &Snapshot) -> String {
+fn describe_state(setting: &Setting, state: &Snapshot) -> String {
+    let others = match state.hidden_members {
+        0 if setting.hidden > 0 && !setting.counts_replicas() => {
+            " with any other followers".to_owned()
+        }
+        0 => String::new(),
+        members => format!(" with {}", counted(members, "other follower")),
+    };
     format!(
-        "The ISR is {}, and the high watermark is {}. The log ends at {}.",
+        "The ISR is {}{others}, and the high watermark is {}. The log ends at {}.",
         isr(state.isr),
         state.high_watermark,
         log_ends(state)
@@ -320,12 +380,15 @@ pub(super) fn describe_action(
     let leo = after.log_end_offset;
     let mut text = match action {
         Action::Append(_) => format!("the leader appends {}", records(before.log_end_offset..leo)),
-        Action::Fetch(slot) | Action::Return(slot) => {
+        Action::Fetch(slot) | Action::SlowFetch(slot, _) | Action::Return(slot) => {
             let index = usize::from(slot) - 1;
             let [from, to] = [before, after].map(|it| it.actual_leo[index]);
             let read = match (from == leo, to == leo) {
                 (true, _) => "and finds no new record".to_owned(),
                 (_, true) => format!("{}, and now has all records", records(from..to)),
+                _ if from == to => {
+                    format!("but gets no record, and still lacks {}", records(to..leo))
+                }
                 _ => format!(
                     "{}, and still lacks {}",
                     records(from..to),
@@ -363,7 +426,8 @@ pub(super) fn describe_action(
                 removed.iter().map(reason).join(", and ")
             )
         }
-        Action::Check | Action::Tick => action.label(setting),
+        Action::Commit(_) => "the other followers let the high watermark rise".to_owned(),
+        Action::Check | Action::Tick | Action::Mark | Action::Resize(_) => action.label(setting),
     };
     if matches!(action, Action::Return(_)) {
         text += ". From now on it keeps up";

@@ -1,19 +1,21 @@
 //! Converts a witness into a scenario. Its expectations are the model's state after each step.
 //!
-//! Microseconds order the events within the first millisecond of a tick. A record has one byte, so a limit on bytes is
-//! a limit on records. Links take no time, and fetches return immediately.
+//! Microseconds order the events within the first millisecond of a tick. A record has one byte.
+//! Links take no time, and fetches return immediately.
 
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
-    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Link, PartitionChange,
-    Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
+    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Fault, FaultKind, Link,
+    PartitionChange, Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::{Acks, LeaderSettings, Profile, ReplicaSet};
+use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
 use isrlab_sim::spec::invariant::StateQuantity;
+use itertools::Itertools;
 
 use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot, TimedEvent};
 use super::{Witness, describe_action};
+use crate::isr::properties::EARLIER_COMMITS;
 use crate::isr::setting::{Setting, Start};
 use crate::isr::state::UNKNOWN;
 use crate::isr::step::Action;
@@ -22,9 +24,20 @@ use crate::replay::{ReplayError, timed_step};
 /// Returns the scenario of a witness, as TOML.
 ///
 /// # Errors
-/// If no profile of the simulator has both the ISR profile and the reset of the setting.
+/// If the run has hidden followers or a frozen high watermark, or no profile of the simulator has both the ISR profile and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let setting = &witness.setting;
+    if setting.hidden > 0 {
+        return Err(ReplayError::Unsupported(
+            "this run has hidden followers, which have no fetches to replay; try `isrlab fuzz` with your rule and a cluster of that size",
+        ));
+    }
+    if setting.freezes {
+        return Err(ReplayError::Unsupported(
+            "this run needs Kafka 3.7 or later, whose ISR changes wait for the controller; try `isrlab fuzz --profile kafka-4.4` with your rule",
+        ));
+    }
+
     let schedule = witness.schedule();
     let profile =
         profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
@@ -75,6 +88,8 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
             SimDuration::from_micros(end)
         )),
         duration: micros(end),
+        // The followers stop fetching after the last step.
+        open_ended: Some(true),
         timer_phases: Some(TimerPhases::Fixed),
         sample_every: Some(micros(sample_every)),
         compare: vec![profile.name().into()],
@@ -87,20 +102,14 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
                 .with("replica.lag.max.messages", leader.lag.messages_max)
                 .with(
                     "min.insync.replicas",
-                    setting.custom.as_deref().map(|custom| custom.min_isr),
+                    setting.custom.as_deref().map(|_| setting.min_isr),
                 )
                 .with(
                     "isr.check.period",
                     <Duration>::from_millis(ticks_to_micros(setting, setting.period) / 1_000),
                 )
                 .with("replica.fetch.wait.max.ms", "0s")
-                .with("replica.fetch.min.bytes", 0)
-                .with(
-                    "replica.fetch.max.bytes",
-                    setting
-                        .reads
-                        .map(|reads| setting.records(reads.records).unsigned_abs()),
-                ),
+                .with("replica.fetch.min.bytes", 0),
         ),
         brokers: brokers(&schedule),
         topics: vec![topic(&schedule)],
@@ -129,6 +138,10 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
             .collect(),
         ..ScenarioFile::default()
     };
+
+    if witness.counter == EARLIER_COMMITS {
+        add_loss(&mut file, &schedule, end, sample_every)?;
+    }
     add_definitions(&mut file, witness, &profile);
     // Another profile may avoid the counterexample, and that is no failure.
     for table in &mut file.expectations {
@@ -146,6 +159,58 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         "The arrival of fetches is set above; the link only delays responses.",
     );
     Ok(document.to_string())
+}
+
+/// The time that broker 2 gets to become the leader, and the others to truncate their logs, in microseconds.
+const ELECTION_MICROS: u64 = 1_000_000;
+
+/// Continues a run with the election of broker 2, which lacks a record that the previous leader committed. The run ends
+/// at `end`, and times are in microseconds.
+fn add_loss(
+    file: &mut ScenarioFile,
+    schedule: &Schedule,
+    end: u64,
+    sample_every: u64,
+) -> Result<(), ReplayError> {
+    let last = schedule.states.last().expect("a schedule has a start");
+    if !last.isr.contains(1) {
+        return Err(ReplayError::Unsupported(
+            "the leader removes broker 2 within the same millisecond, so no election can show the loss; try a larger --lag",
+        ));
+    }
+
+    file.faults.push(Fault {
+        name: "election".into(),
+        kind: FaultKind::Election,
+        leader: Some(broker_id(1)),
+        at: micros(end + 1),
+        ..Fault::default()
+    });
+
+    // An expectation about ISR changes is not tested before the first ISR check. The states show the join too.
+    file.expectations.retain(|expect| expect.events.is_empty());
+    let truncated_at = (end + ELECTION_MICROS).next_multiple_of(sample_every);
+    let record = last.mark - 1;
+    let loss = format!("broker 2 is elected, and every broker loses the committed record {record}");
+    if let Some(marked) = file.expectations.last_mut() {
+        marked.that += &format!(". Then {loss}");
+    }
+    if let Some(about) = &mut file.about {
+        *about += &format!(
+            "\nThen {loss}. It was written before this run, so records_lost does not count it.\n"
+        );
+    }
+
+    let mut lacking =
+        (0..=last.actual_leo.len()).map(|slot| format!("leo({}) <= {record}", broker_id(slot)));
+    file.expectations.push(Expect {
+        that: loss,
+        at: Some(micros(truncated_at)),
+        holds: Some(lacking.join(" && ")),
+        ..Expect::default()
+    });
+    file.duration = micros(truncated_at);
+    Ok(())
 }
 
 /// Adds the user's rule, and the invariant that the run violates. An invariant about `faults` is left
@@ -202,6 +267,10 @@ fn ticks_to_micros(setting: &Setting, count: impl Into<u64>) -> u64 {
     1_000 * setting.tick_ms.unsigned_abs() * count.into()
 }
 
+fn records_between(from: Offset, to: Offset) -> u32 {
+    u32::try_from(to - from).unwrap_or(u32::MAX)
+}
+
 fn broker_id(slot: usize) -> i32 {
     slot as i32 + 1
 }
@@ -224,11 +293,21 @@ fn brokers(schedule: &Schedule) -> Vec<Broker> {
         let fetches = schedule
             .events
             .iter()
-            .filter(|timed| [Action::Fetch(slot), Action::Return(slot)].contains(&timed.action));
-        let fetches = Some(fetches.map(|timed| micros(timed.micros)).collect());
+            .filter(|timed| timed.action.fetcher() == Some(slot));
+        let index = usize::from(slot) - 1;
+        let read = |timed: &TimedEvent| {
+            records_between(
+                timed.before.actual_leo[index],
+                timed.after.actual_leo[index],
+            )
+        };
+        let is_slow = fetches
+            .clone()
+            .any(|timed| matches!(timed.action, Action::SlowFetch(..)));
         Broker {
             id: broker_id(slot.into()),
-            fetches,
+            fetches: Some(fetches.clone().map(|timed| micros(timed.micros)).collect()),
+            fetch_records: is_slow.then(|| fetches.map(read).collect()),
             ..Broker::default()
         }
     });
@@ -280,13 +359,10 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
         .events
         .iter()
         .filter_map(|timed| match timed.action {
-            Action::Append(batches) => {
-                let records = u32::try_from(schedule.setting.records(batches));
-                Some((
-                    micros::<Duration>(timed.micros),
-                    records.unwrap_or(u32::MAX),
-                ))
-            }
+            Action::Append(_) => Some((
+                micros::<Duration>(timed.micros),
+                records_between(timed.before.log_end_offset, timed.after.log_end_offset),
+            )),
             _ => None,
         });
     let (times, records): (Vec<_>, Vec<_>) = appends.unzip();

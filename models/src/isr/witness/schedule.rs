@@ -5,9 +5,10 @@
 
 use isrlab_sim::protocol::{Offset, ReplicaSet};
 
+use super::offsets::concrete_run;
 use crate::isr::setting::{Setting, Start};
-use crate::isr::state::{Expanded, NOW, State, expand};
-use crate::isr::step::{Action, advance};
+use crate::isr::state::{Expanded, NOW, State};
+use crate::isr::step::Action;
 
 /// An action other than a tick, with its time in the simulator and the states around it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,9 +16,10 @@ pub struct TimedEvent {
     /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT_MICROS`
     /// there, so that checks are whole periods apart.
     pub micros: u64,
-    /// Never [`Action::Tick`].
+    /// Never [`Action::Tick`] or [`Action::Mark`]. The states have the real size of an append or a read.
     pub action: Action,
-    pub(crate) before: Snapshot,
+    /// The state in which the action is taken.
+    pub before: Snapshot,
     /// The state that the action leads to.
     pub after: Snapshot,
 }
@@ -38,6 +40,10 @@ pub struct Snapshot {
     pub log_end_offset: Offset,
     /// The leader's, in records.
     pub high_watermark: Offset,
+    /// See [`State::mark`]; −1 if there is none.
+    pub mark: Offset,
+    /// See [`State::hidden_members`].
+    pub hidden_members: u8,
     /// The ISR, as slots.
     pub isr: ReplicaSet,
     /// The log end offset of each follower as the leader knows it; −1 before its first fetch.
@@ -63,6 +69,8 @@ impl Snapshot {
             tick: tick as u32,
             log_end_offset: offset(expanded.leader.log_end_offset()),
             high_watermark: offset(expanded.leader.high_watermark()),
+            mark: offset(expanded.mark),
+            hidden_members: expanded.hidden_members,
             isr: expanded.leader.isr(),
             known_leo: followers
                 .clone()
@@ -91,9 +99,13 @@ pub struct Schedule {
 
 impl Schedule {
     /// Returns the schedule of `actions` from `start`.
+    ///
+    /// # Panics
+    /// If no offsets fit the path. They fit the path of each [`Witness`](super::Witness).
     pub(crate) fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
-        let mut expanded = expand(setting, start);
+        let run = concrete_run(setting, start, actions).expect("the path is possible");
+        let expanded = run[0];
         let mut base_offset = expanded.actual_leo[..followers]
             .iter()
             .fold(expanded.leader.high_watermark(), |a, &b| a.min(b));
@@ -101,18 +113,19 @@ impl Schedule {
             // An unknown offset must be further behind than every constant.
             base_offset -= setting.records(setting.abstraction().far());
         }
+
         let mut states = vec![Snapshot::of(setting, &expanded, base_offset)];
         let mut events = Vec::new();
         let mut within_tick = 0;
         for (index, &action) in actions.iter().enumerate() {
-            expanded = advance(setting, &expanded, action);
-            let after = Snapshot::of(setting, &expanded, base_offset);
+            let after = Snapshot::of(setting, &run[index + 1], base_offset);
             within_tick = match action {
                 Action::Tick => 0,
+                Action::Mark => within_tick,
                 Action::Check => CHECK_AT_MICROS,
                 _ => within_tick + EVENT_SPACING_MICROS,
             };
-            if action != Action::Tick {
+            if !matches!(action, Action::Tick | Action::Mark) {
                 let micros =
                     1_000 * setting.tick_ms.unsigned_abs() * u64::from(after.tick) + within_tick;
                 events.push(TimedEvent {

@@ -8,8 +8,8 @@ use super::ReplicaIndex;
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::profile::Defect;
 use crate::settings::ReplicationSettings;
-use crate::time::SimDuration;
-use crate::{FollowerTruncation, LeaderSettings, Profile, ReplicaSet, ReplicaSlot};
+use crate::time::{SimDuration, SimTime};
+use crate::{FollowerTruncation, LeaderSettings, Offset, Profile, ReplicaSet, ReplicaSlot};
 
 /// The layout and settings of a cluster. No node can change them.
 #[derive(Clone, Debug)]
@@ -24,6 +24,19 @@ pub struct Config {
     pub brokers: usize,
     /// Indexed by [`PartitionIndex`].
     pub partitions: Vec<PartitionConfig>,
+    /// The scripted limits of each follower, in the order of their times. Usually empty.
+    pub read_limits: Vec<ReadLimit>,
+}
+
+/// A scripted limit on a follower's fetches. It replays a slow follower of the ISR model, and is no rule of Kafka.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadLimit {
+    /// The broker that fetches.
+    pub follower: BrokerId,
+    /// The limit applies from this time until the follower's next one.
+    pub from: SimTime,
+    /// The most records that a fetch reads from one partition.
+    pub records: u32,
 }
 
 impl ReplicationSettings {
@@ -89,6 +102,16 @@ impl PartitionConfig {
 }
 
 impl Config {
+    /// Returns the most records that a fetch of `follower` may read from one partition.
+    #[inline]
+    pub(super) fn read_limit(&self, follower: BrokerId, now: SimTime) -> Offset {
+        let current = self
+            .read_limits
+            .iter()
+            .rfind(|limit| limit.follower == follower && limit.from <= now);
+        current.map_or(Offset::MAX, |limit| limit.records.into())
+    }
+
     /// Returns the settings of a leader with this `min.insync.replicas` and the profile's custom rule.
     #[inline]
     pub fn leader_settings(&self, min_insync_replicas: u32) -> LeaderSettings<'_> {

@@ -1,0 +1,205 @@
+//! Keeps the ISR model and the simulator in agreement: a rule that passes the model does no harm in simulations.
+//!
+//! Each rule changes one clause of a built-in rule. If a test here fails, the model lacks something.
+
+use std::collections::BTreeMap;
+
+use isrlab_runner::{cores, parallel};
+use serde_json::Value;
+
+use crate::common::{Lab, root};
+use crate::harmful_rules::{CHECK, lab};
+
+/// The model and the simulations get the same rule and lag time.
+const RULE: &str = "--rule mine.toml --set replica.lag.time.max.ms=30s --threads 1 --format json";
+
+const CLAUSES: [&str; 5] = [
+    "caught.up.now",
+    "caught.up.at.previous.fetch",
+    "joins",
+    "leaves",
+    "high.watermark.waits",
+];
+
+/// Each one replaces a clause, narrows it, and widens it.
+const CONDITIONS: [&str; 19] = [
+    "in_isr",
+    "!in_isr",
+    "offset >= leo",
+    "offset < leo",
+    "offset >= hw",
+    "offset == hw",
+    "offset > hw",
+    "offset >= previous_leo",
+    "offset >= epoch_start",
+    "offset < 0",
+    "hw >= epoch_start",
+    "lag <= 2",
+    "since_caught_up <= lag_time_max",
+    "since_caught_up > 2 * lag_time_max",
+    "since_fetch <= lag_time_max",
+    "since_fetch > lag_time_max",
+    "since_isr_change >= lag_time_max / 2",
+    "isr_size > min_isr",
+    "isr_size == replicas",
+];
+
+/// The only clause in which the rule of Kafka 2.0.1 differs from today's.
+const LEAVES_IN_2_0_1: &str = "since_caught_up > lag_time_max";
+
+/// Returns the texts of all rules. Every fourth changes the rule of Kafka 2.0.1, and the others change today's.
+fn rules() -> Vec<String> {
+    let mut changes = Vec::new();
+    for clause in CLAUSES {
+        changes.extend(["true", "false"].map(|constant| (clause, constant.to_owned())));
+        for condition in CONDITIONS {
+            changes.extend(
+                ["", "base && ", "base || "].map(|start| (clause, format!("{start}{condition}"))),
+            );
+        }
+    }
+    for period in ["lag_time_max / 4", "lag_time_max", "2 * lag_time_max"] {
+        changes.push(("check.period", period.to_owned()));
+    }
+
+    // A simulation puts the rule on top of a later version, so the file must spell out the older clause.
+    let text = |(index, (clause, expression)): (usize, (&str, String))| match (index % 4, clause) {
+        (0, "leaves") => format!("leaves = '{}'", expression.replace("base", LEAVES_IN_2_0_1)),
+        (0, _) => format!("{clause} = '{expression}'\nleaves = '{LEAVES_IN_2_0_1}'"),
+        _ => format!("{clause} = '{expression}'"),
+    };
+    changes.into_iter().enumerate().map(text).collect()
+}
+
+/// Returns the proposed fixes for Kafka 4.4, with which CI's own search finds nothing.
+fn all_fixes() -> String {
+    let script = std::fs::read_to_string(root().join(".ci/common")).unwrap();
+    script
+        .lines()
+        .find_map(|line| line.strip_prefix("FIXES="))
+        .unwrap()
+        .to_owned()
+}
+
+/// Simulates the rule in `mine.toml`, and describes each harm.
+fn harms(lab: &Lab, seeds: u32) -> Vec<String> {
+    let mut harms = Vec::new();
+    let mut simulate = |command: &str| -> Value {
+        let got = lab.run_line(&format!("isrlab {command} {RULE} --no-files"));
+        let output = got.json();
+        if got.code != 0 {
+            harms.push(format!(
+                "{command} exits with {}: {}",
+                got.code, output["findings"]
+            ));
+        }
+        output
+    };
+
+    simulate("replay stale-high-watermark.toml --profile kafka-3.9");
+    simulate(&format!(
+        "fuzz --profile kafka-4.4 --seeds {seeds} --no-shrink --set fixed={}",
+        all_fixes()
+    ));
+
+    let [short_ms, long_ms] = [200, 800].map(|fault_s| {
+        let options = format!(
+            "--set fault.f1.for={fault_s}s --duration {}s",
+            fault_s + 100
+        );
+        let output = simulate(&format!(
+            "replay slow-follower.toml --profile kafka-3.9 {options}"
+        ));
+        output["cells"][0]["metrics"]["produce_wait_ms_max"]["max"]
+            .as_f64()
+            .unwrap()
+    });
+    if long_ms > short_ms {
+        harms.push(format!(
+            "the longest wait grows from {short_ms} ms to {long_ms} ms"
+        ));
+    }
+    harms
+}
+
+/// Checks the rules, and simulates those that pass. Returns how many have each exit code.
+fn compare(rules: &[String], seeds: u32) -> BTreeMap<i32, usize> {
+    let judge = |index: usize| {
+        let lab = lab();
+        lab.write("mine.toml", &rules[index]);
+        let code = lab.run_line(&format!("{CHECK} {RULE} --strict")).code;
+        Ok(Some((
+            code,
+            if code == 0 {
+                harms(&lab, seeds)
+            } else {
+                Vec::new()
+            },
+        )))
+    };
+    let results = parallel(cores(), rules.len(), judge).unwrap();
+
+    let mut counts = BTreeMap::new();
+    let mut disagreements = String::new();
+    for (rule, (code, harms)) in rules.iter().zip(results) {
+        *counts.entry(code).or_default() += 1;
+        disagreements.extend(harms.iter().map(|harm| format!("{rule}\n    {harm}\n")));
+    }
+    assert!(
+        disagreements.is_empty(),
+        "the model passes these rules:\n{disagreements}"
+    );
+    counts
+}
+
+#[test]
+fn the_simulations_notice_harmful_rules() {
+    let lab = lab();
+    for (rule, harm) in [
+        ("caught.up.now = 'offset >= hw'", "the longest wait grows"),
+        ("joins = 'offset >= hw'", "replay stale-high-watermark.toml"),
+        (
+            "caught.up.now = 'base && since_caught_up <= lag_time_max'",
+            "fuzz",
+        ),
+    ] {
+        lab.write("mine.toml", rule);
+        let found = harms(&lab, 64);
+        assert!(
+            found.iter().any(|text| text.starts_with(harm)),
+            "{rule}: {found:?}"
+        );
+    }
+}
+
+/// The one known rule that passes the model and violates a guarantee in a simulation. It needs a controller: that
+/// removes a crashed follower although it has all records. On an idle partition, its offset then never rises.
+#[test]
+fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
+    let lab = lab();
+    lab.write("mine.toml", "joins = 'base && offset > previous_offset'");
+    lab.run_line(&format!("{CHECK} --rule mine.toml --strict"))
+        .code(0)
+        .out_has("The model has no controller")
+        .out_has("isrlab fuzz");
+
+    let found = harms(&lab, 256);
+    assert!(
+        found
+            .iter()
+            .any(|harm| harm.starts_with("fuzz") && harm.contains("recovers")),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn some_rules_that_pass_the_model_do_no_harm() {
+    let rules = Vec::from_iter(rules().into_iter().skip(6).step_by(10));
+    assert_eq!(compare(&rules, 64), [(0, 7), (1, 22), (3, 1)].into());
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn all_rules_that_pass_the_model_do_no_harm() {
+    assert_eq!(compare(&rules(), 1_024), [(0, 0), (1, 0), (3, 0)].into());
+}

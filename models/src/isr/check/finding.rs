@@ -1,0 +1,256 @@
+//! The result for one property in one setting, and its comparison with the documented one.
+
+use std::sync::{Arc, LazyLock};
+
+use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
+use itertools::Itertools;
+
+use crate::check::expected::rows;
+use crate::check::{Cell, Comparison, Request, Results};
+use crate::isr::bounds::Bound;
+use crate::isr::counter::{Counter, Limit};
+use crate::isr::model::{IsrModel, Monitor};
+use crate::isr::properties::G1;
+use crate::isr::setting::Setting;
+use crate::isr::witness::Witness;
+use crate::isr::witness::scenario::scenario;
+
+/// The documented results: a row for each cell of `check isr --all`.
+static EXPECTED: LazyLock<Vec<ExpectedBound>> =
+    LazyLock::new(|| rows(include_str!("../../../expected/isr.csv")));
+
+#[derive(serde::Deserialize)]
+struct ExpectedBound {
+    model: String,
+    property: String,
+    verdict: Verdict,
+    /// Such as `15000 ms` or `unbounded`; empty if the counter has no unit.
+    bound: String,
+}
+
+/// The result for one counter in one setting.
+pub(super) struct Finding {
+    pub setting: Setting,
+    pub counter: &'static Counter,
+    /// `Violated` only with a counterexample of real followers.
+    pub verdict: Verdict,
+    /// The graph has a violation, but no such counterexample shows it. The verdict is then `Inconclusive`.
+    pub is_unconfirmed: bool,
+    /// `None` if the search ended early.
+    pub bound: Option<Bound>,
+    pub witness: Option<Witness>,
+}
+
+impl Finding {
+    pub(super) fn undecided(setting: &Setting, counter: &'static Counter) -> Self {
+        Finding {
+            setting: setting.clone(),
+            counter,
+            verdict: Verdict::Inconclusive,
+            is_unconfirmed: false,
+            bound: None,
+            witness: None,
+        }
+    }
+
+    pub(super) fn new(
+        setting: &Setting,
+        counter: &'static Counter,
+        bound: Bound,
+        witness: Option<Witness>,
+    ) -> Self {
+        let verdict = bound.verdict(counter.limit_in(setting));
+        let is_unconfirmed =
+            verdict == Verdict::Violated && (setting.hidden > 0 || witness.is_none());
+        Finding {
+            setting: setting.clone(),
+            counter,
+            verdict: if is_unconfirmed {
+                Verdict::Inconclusive
+            } else {
+                verdict
+            },
+            is_unconfirmed,
+            bound: Some(bound),
+            witness,
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.counter.name_in(&self.setting)
+    }
+
+    /// Returns the ticket that excuses this violation. No ticket excuses a required property.
+    pub(super) fn known_bug(&self, request: &Request) -> Option<&'static str> {
+        let is_excused = !request.gate.requires(self.name())
+            && (self.verdict == Verdict::Violated || self.is_unconfirmed);
+        (self.counter.known_bug)(&self.setting).filter(|_| is_excused)
+    }
+
+    /// Whether it has the counterexample that the user asks for.
+    pub(super) fn is_wanted(&self, request: &Request) -> bool {
+        self.verdict == Verdict::Violated
+            && request.wants_counterexample(self.name(), self.counter.info.kind)
+    }
+
+    /// Whether it makes the command fail, whatever the other searches find.
+    pub(super) fn fails(&self, request: &Request) -> bool {
+        let name = self.name();
+        let is_expected = request.values.expects_documented() && self.is_documented();
+        self.verdict == Verdict::Violated
+            && request.kind_of(name, self.counter.info.kind) == PropertyKind::Guarantee
+            && !(is_expected || request.allows(name) || self.known_bug(request).is_some())
+    }
+
+    /// Whether the documented results have a violation of the property under the profile, in any setting.
+    fn is_documented(&self) -> bool {
+        let start = format!("{}, ", self.setting.profile_name());
+        let mut rows = EXPECTED.iter().filter(|row| row.model.starts_with(&start));
+        rows.any(|row| row.property == self.name() && row.verdict == Verdict::Violated)
+    }
+
+    pub(super) fn name_and_statement(&self) -> (&str, &str) {
+        let counter = self.counter;
+        let setting = &self.setting;
+        (counter.name_in(setting), counter.statement_in(setting))
+    }
+
+    /// `search` is the report of stateright, whose properties are about the exact bounds. A property that holds gets
+    /// its worst case instead of a counterexample, if the request names it.
+    pub(super) fn property(&self, search: &Report, request: &Request) -> PropertyReport {
+        let info = self.counter.info;
+        let (name, statement) = self.name_and_statement();
+        let is_named = request.properties.iter().any(|named| named == name);
+        let searched = search.property(info.name);
+        PropertyReport {
+            name: name.to_owned(),
+            statement: statement.to_owned(),
+            premise: info.premise,
+            kind: info.kind,
+            verdict: self.verdict,
+            premise_states: searched.map_or(0, |property| property.premise_states),
+            violating_states: searched
+                .filter(|_| self.verdict == Verdict::Violated)
+                .map_or(0, |property| property.violating_states),
+            counterexample: self
+                .witness
+                .as_ref()
+                .filter(|witness| witness.violates() || is_named)
+                .map(Witness::trace),
+        }
+    }
+
+    /// Returns [`Cell::value`] and [`Cell::unit`].
+    fn value_and_unit(&self) -> (Option<String>, Option<&'static str>) {
+        let (unit, factor) = match self.counter.limit {
+            Limit::FiniteRemovals => ("removals", 1),
+            _ if self.counter.is_duration(&self.setting) => ("ms", self.setting.tick_ms),
+            _ => return (None, None),
+        };
+        match self.bound {
+            None | Some(Bound::Never) => (None, None),
+            Some(Bound::Exactly(value)) => {
+                (Some((i64::from(value) * factor).to_string()), Some(unit))
+            }
+            Some(Bound::Unbounded(_)) => (Some("unbounded".to_owned()), None),
+        }
+    }
+
+    /// Compares it with its row in `models/expected/isr.csv`.
+    fn compare(&self) -> Comparison {
+        let title = self.setting.to_string();
+        let Some(row) = EXPECTED
+            .iter()
+            .find(|row| row.model == title && row.property == self.name())
+        else {
+            return Comparison::Changed("there is no documented result".to_owned());
+        };
+
+        let (value, unit) = self.value_and_unit();
+        let bound = value.as_deref().into_iter().chain(unit).join(" ");
+        // A search that ends early has a violation without its bound.
+        if row.verdict == self.verdict && (row.bound == bound || self.bound.is_none()) {
+            return Comparison::AsExpected;
+        }
+
+        let describe = |verdict: Verdict, bound: &str| match bound {
+            "" => verdict.name().to_owned(),
+            _ => format!("{}: {bound}", verdict.name()),
+        };
+        let expected = describe(row.verdict, &row.bound);
+        let actual = describe(self.verdict, &bound);
+        Comparison::Changed(format!("expected {expected}, got {actual}"))
+    }
+
+    /// Returns its entry of [`Results::matrix`]. Its report must be the next one in `results`.
+    pub(super) fn cell(
+        &self,
+        property: &PropertyReport,
+        request: &Request,
+        results: &Results,
+    ) -> Cell {
+        let setting = &self.setting;
+        let counter = self.counter;
+        let (value, unit) = self.value_and_unit();
+        let comparison = match self.verdict {
+            Verdict::Inconclusive => Comparison::Unfinished,
+            _ if results.survey => self.compare(),
+            _ => Comparison::NotInTable,
+        };
+
+        // Where any bound would do, the Explorer tests the exact one, or one that the cycle exceeds.
+        let reached = self
+            .witness
+            .as_ref()
+            .map(|witness| witness.value - u16::from(witness.violates()));
+        let model = IsrModel {
+            setting: setting.clone(),
+            monitors: vec![Monitor {
+                counter,
+                max: counter.limit_in(setting).or(reached).unwrap_or(0),
+                exact: None,
+            }],
+        };
+
+        let witness = self.witness.clone();
+        Cell {
+            profile: setting.profile_name().to_owned(),
+            model: setting.to_string(),
+            is_documented: self.is_documented(),
+            is_excused: self.known_bug(request).is_some(),
+            is_unconfirmed: self.is_unconfirmed,
+            value,
+            unit,
+            report: results.reports.len(),
+            ..Cell::new(
+                property,
+                comparison,
+                Arc::new(Checker::described(model)),
+                Box::new(move |trace| trace.and(witness.as_ref()).map(scenario).transpose()),
+            )
+        }
+    }
+
+    /// Returns its bound in a few words; empty if the counter has no unit.
+    pub(super) fn detail(&self) -> String {
+        match (&self.bound, self.counter.limit) {
+            (Some(Bound::Unbounded(_)), _) => "no limit".to_owned(),
+            (Some(Bound::Exactly(0)), _) if self.counter == G1 => "always".to_owned(),
+            (Some(Bound::Exactly(0)), Limit::FiniteRemovals) => "never".to_owned(),
+            (Some(Bound::Exactly(1)), Limit::FiniteRemovals) => "once".to_owned(),
+            (Some(Bound::Exactly(count)), Limit::FiniteRemovals) => format!("{count} times"),
+            (Some(Bound::Exactly(ticks)), _) if self.counter.is_duration(&self.setting) => {
+                let setting = &self.setting;
+                let time = setting.time(*ticks);
+                // A rule that counts records can wait longer under less load.
+                if self.counter.limit == Limit::FiniteDelay && setting.abstraction().far() > 1 {
+                    let rate = setting.records(1) as f64 * 1_000.0 / setting.tick_ms as f64;
+                    format!("{time} from {} records/s", (rate * 100.0).ceil() / 100.0)
+                } else {
+                    time
+                }
+            }
+            _ => String::new(),
+        }
+    }
+}

@@ -1,0 +1,356 @@
+//! Runs the searches of `check isr`, the small ones first.
+//!
+//! By default a rule is checked in three steps:
+//!
+//! 1. Searches with one follower find most violations.
+//! 2. Searches with hidden followers extend the other properties to larger clusters.
+//! 3. If those have a violation, searches with up to two real followers confirm or refute it.
+//!
+//! A first pass takes these steps with a limit on the size of each search. A second pass finishes the searches that
+//! were larger, unless their rule has failed by then. So a large search cannot use up the time of a small one.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::{Duration, Instant};
+
+use isrlab_checker::{Limits, Report, StopReason, Verdict};
+use itertools::{Itertools, chain, iproduct};
+
+use super::analysis::Analysis;
+use super::finding::Finding;
+use super::selection::confirmations;
+use crate::check::budget::Budget;
+use crate::check::{Request, Search};
+use crate::error::CheckError;
+use crate::isr::counter::Counter;
+use crate::isr::custom::coverage::RuleCoverage;
+use crate::isr::custom::invariant::OWN;
+use crate::isr::setting::Setting;
+
+/// The limit on the states of a graph in the first pass. Such a search takes less than a second.
+const SMALL_STATES: usize = 200_000;
+
+/// A confirmation first looks for its violation among this many states. Most counterexamples have only a few steps.
+const CONFIRMATION_STATES: usize = 1_000;
+
+/// The purpose of a search, in the order of the steps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// It decides all properties with real followers.
+    Exact,
+    /// It decides the properties that have no counterexample yet, with hidden followers.
+    Hidden,
+    /// It looks for the violations of the task at this index, with only real followers.
+    Confirms(usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pass {
+    Small,
+    Large,
+}
+
+/// A search that may be needed, and its results so far.
+pub(super) struct Task {
+    pub setting: Setting,
+    role: Role,
+    /// `None` if it has not run.
+    pub report: Option<Report>,
+    pub findings: Vec<Finding>,
+}
+
+impl Task {
+    fn new(setting: Setting, role: Role) -> Self {
+        Task {
+            setting,
+            role,
+            report: None,
+            findings: Vec::new(),
+        }
+    }
+
+    /// Tasks of one stage run in parallel. They see only the results of earlier stages, so no result depends on a race.
+    fn stage(&self) -> u8 {
+        match self.role {
+            Role::Exact => 0,
+            Role::Hidden => 1,
+            // One counterexample makes the other confirmations unnecessary. The simplest one comes first.
+            Role::Confirms(_) if self.setting.freezes => 5,
+            Role::Confirms(_) if !self.setting.may_stop() => 2,
+            Role::Confirms(_) if self.setting.is_established() => 3,
+            Role::Confirms(_) => 4,
+        }
+    }
+
+    /// Whether it may have left a comparison of the rule untested, because it ended early.
+    pub(super) fn is_partial(&self) -> bool {
+        let is_stopped = self
+            .report
+            .as_ref()
+            .is_some_and(|report| !report.is_complete());
+        is_stopped && !matches!(self.role, Role::Confirms(_))
+    }
+
+    /// Stores the results of a search. The counterexamples of an earlier attempt stay.
+    fn update(&mut self, mut report: Report, mut findings: Vec<Finding>) {
+        if let Some(earlier) = self.report.take().filter(|_| !report.is_complete()) {
+            report.distinct_states = report.distinct_states.max(earlier.distinct_states);
+        }
+        for earlier in self
+            .findings
+            .drain(..)
+            .filter(|finding| finding.witness.is_some())
+        {
+            match findings
+                .iter_mut()
+                .find(|finding| finding.name() == earlier.name())
+            {
+                Some(finding) if finding.witness.is_some() => {}
+                Some(finding) => *finding = earlier,
+                None => findings.push(earlier),
+            }
+        }
+        self.report = Some(report);
+        self.findings = findings;
+    }
+}
+
+/// All searches of one command.
+pub(super) struct Plan<'a> {
+    request: &'a Request,
+    /// The built-in properties to check.
+    counters: &'a [&'static Counter],
+    coverage: &'a [Arc<RuleCoverage>],
+    /// The end of the default time for the user's own rules and invariants.
+    own_deadline: Option<Instant>,
+    pub tasks: Vec<Task>,
+}
+
+impl<'a> Plan<'a> {
+    pub(super) fn new(
+        request: &'a Request,
+        settings: &[Setting],
+        counters: &'a [&'static Counter],
+        coverage: &'a [Arc<RuleCoverage>],
+        own_timeout: Option<Duration>,
+    ) -> Self {
+        let mut tasks = Vec::new();
+        for setting in settings {
+            let role = if setting.hidden == 0 {
+                Role::Exact
+            } else {
+                Role::Hidden
+            };
+            let index = tasks.len();
+            tasks.push(Task::new(setting.clone(), role));
+            for real in confirmations(setting, &request.values) {
+                tasks.push(Task::new(real, Role::Confirms(index)));
+            }
+        }
+
+        Plan {
+            request,
+            counters,
+            coverage,
+            own_deadline: own_timeout.map(|timeout| Instant::now() + timeout),
+            tasks,
+        }
+    }
+
+    /// Runs both passes.
+    pub(super) fn run(&mut self, search: &mut Search<'_>) -> Result<(), CheckError> {
+        let stages = self
+            .tasks
+            .iter()
+            .map(Task::stage)
+            .sorted()
+            .dedup()
+            .collect_vec();
+        for (pass, stage) in iproduct!([Pass::Small, Pass::Large], stages) {
+            let due = self.take_due(pass, stage);
+            let others = self
+                .tasks
+                .iter()
+                .enumerate()
+                .filter(|(index, _)| !due.contains(index));
+            search.set_finished(others.filter_map(|(_, task)| task.report.as_ref()));
+
+            let results = search.in_parallel(
+                &due,
+                |&index, limits, states| self.search(&self.tasks[index], pass, limits, states),
+                |result| result.as_ref().ok().map(|(report, _)| report),
+            );
+            for (index, result) in due.into_iter().zip(results) {
+                let (report, findings) = result?;
+                self.tasks[index].update(report, findings);
+            }
+
+            let mut findings = self.tasks.iter().flat_map(|task| &task.findings);
+            if self.request.stops_at_counterexample
+                && findings.any(|finding| finding.is_wanted(self.request))
+            {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the indices of the tasks to run now. Closes the unfinished ones that are no longer needed.
+    fn take_due(&mut self, pass: Pass, stage: u8) -> Vec<usize> {
+        let mut due = Vec::new();
+        for index in 0..self.tasks.len() {
+            let task = &self.tasks[index];
+            if task.stage() != stage || !self.is_open(task) {
+                continue;
+            }
+
+            let is_skipped = pass == Pass::Large && self.has_failed(task, &[]);
+            if !is_skipped && !self.counters_of(task).is_empty() {
+                due.push(index);
+            } else if let Some(report) = &mut self.tasks[index].report {
+                report.stopped = Some(StopReason::Found);
+            }
+        }
+
+        // The user's own searches come first, because only they have a default time limit.
+        due.sort_by_key(|&index| {
+            let setting = &self.tasks[index].setting;
+            (
+                setting.custom.is_none(),
+                setting.replicas(),
+                setting.may_stop(),
+                setting.writes,
+                setting.lag,
+            )
+        });
+        due
+    }
+
+    /// Whether a task has not run, has reached a limit on its size, or has a new violation to confirm.
+    fn is_open(&self, task: &Task) -> bool {
+        let is_new = |counter: &&Counter| {
+            !task
+                .findings
+                .iter()
+                .any(|finding| finding.name() == counter.name_in(&task.setting))
+        };
+        let stopped = task.report.as_ref().and_then(|report| report.stopped);
+        stopped == Some(StopReason::MaxStates) || self.counters_of(task).iter().any(is_new)
+    }
+
+    /// Returns the findings of all searches of a setting's rule.
+    fn findings_of(&self, setting: &Setting) -> impl Iterator<Item = &Finding> + Clone {
+        let tasks = self
+            .tasks
+            .iter()
+            .filter(|task| task.setting.profile_name() == setting.profile_name());
+        tasks.flat_map(|task| &task.findings)
+    }
+
+    /// Whether the rule of a setting has a counterexample to a property.
+    fn is_violated(&self, setting: &Setting, counter: &Counter) -> bool {
+        self.findings_of(setting).any(|finding| {
+            finding.name() == counter.name_in(setting) && finding.verdict == Verdict::Violated
+        })
+    }
+
+    /// Whether the task's rule fails the check, and has a counterexample to each property that the user has named.
+    /// `latest` are the task's own findings so far. With `--all`, the user wants every result anyway.
+    fn has_failed(&self, task: &Task, latest: &[Finding]) -> bool {
+        let request = self.request;
+        let findings = chain!(self.findings_of(&task.setting), latest);
+        let violations = findings.filter(|finding| finding.verdict == Verdict::Violated);
+        let mut named = chain!(&request.properties, &request.gate.require);
+
+        !request.values.is_given("all")
+            && violations.clone().any(|finding| finding.fails(request))
+            && named.all(|name| violations.clone().any(|finding| finding.name() == name))
+    }
+
+    /// Returns the properties that a task has to decide.
+    fn counters_of(&self, task: &Task) -> Vec<&'static Counter> {
+        let setting = &task.setting;
+        let mut counters = match task.role {
+            _ if setting.own_invariant().is_some() => vec![OWN[0]],
+            Role::Exact | Role::Hidden => self.counters.to_vec(),
+            Role::Confirms(hidden) => {
+                let findings = self.tasks[hidden].findings.iter();
+                findings
+                    .filter(|finding| finding.is_unconfirmed)
+                    .map(|finding| finding.counter)
+                    .collect()
+            }
+        };
+        counters.retain(|counter| {
+            counter.applies_to(setting)
+                && (task.role == Role::Exact || !self.is_violated(setting, counter))
+        });
+        counters
+    }
+
+    fn search(
+        &self,
+        task: &Task,
+        pass: Pass,
+        limits: &Limits,
+        states: &AtomicU64,
+    ) -> Result<(Report, Vec<Finding>), CheckError> {
+        let setting = &task.setting;
+        let mut limits = limits.clone();
+        if let Some(deadline) = self.own_deadline.filter(|_| setting.custom.is_some()) {
+            limits.timeout = Some(deadline.saturating_duration_since(Instant::now()));
+        }
+
+        let confirms = matches!(task.role, Role::Confirms(_));
+        let is_enough = |findings: &[Finding]| {
+            let all_violated = findings
+                .iter()
+                .all(|finding| finding.verdict == Verdict::Violated);
+            confirms && all_violated || pass == Pass::Large && self.has_failed(task, findings)
+        };
+        let analysis = Analysis {
+            setting,
+            counters: &self.counters_of(task),
+            coverage: self.coverage,
+            first_states: match pass {
+                Pass::Small if confirms => CONFIRMATION_STATES,
+                Pass::Small => SMALL_STATES,
+                Pass::Large => 2 * SMALL_STATES,
+            },
+            max_states: match pass {
+                Pass::Small => SMALL_STATES,
+                Pass::Large => usize::MAX,
+            },
+            is_enough: &is_enough,
+        };
+
+        analysis
+            .run(&Budget::new(&limits, Some(states)))
+            .map_err(|mismatch| CheckError::Contradiction(format!("{setting}: {mismatch}")))
+    }
+
+    /// Whether the task at `index` has confirmations, and the property holds in all of them.
+    fn is_refuted(&self, index: usize, counter: &Counter) -> bool {
+        let holds =
+            |finding: &Finding| finding.counter == counter && finding.verdict <= Verdict::Holds;
+        let mut confirmations = self
+            .tasks
+            .iter()
+            .filter(|task| task.role == Role::Confirms(index))
+            .peekable();
+        confirmations.peek().is_some() && confirmations.all(|task| task.findings.iter().any(holds))
+    }
+
+    /// Drops the unconfirmed violations that real followers have since confirmed or refuted.
+    pub(super) fn drop_settled(&mut self) {
+        for index in 0..self.tasks.len() {
+            let mut findings = std::mem::take(&mut self.tasks[index].findings);
+            findings.retain(|finding| {
+                let is_settled = self.is_violated(&finding.setting, finding.counter)
+                    || self.is_refuted(index, finding.counter);
+                !(finding.is_unconfirmed && is_settled)
+            });
+            self.tasks[index].findings = findings;
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The table of `check isr`: the worst result of each rule for each property, and the clusters that it covers.
+
+use isrlab_checker::Verdict;
+use itertools::Itertools;
+
+use super::finding::Finding;
+use crate::check::{ProfileResult, Request, Sentence};
+use crate::isr::bounds::Bound;
+use crate::isr::counter::{Counter, Limit};
+use crate::isr::custom::invariant::OWN;
+use crate::isr::setting::Setting;
+use crate::text::{capitalize, counted};
+
+/// A rule that counts replicas is checked with up to this many.
+pub(super) const MAX_REPLICAS: u8 = 5;
+
+/// Names the clusters that the settings of one rule cover together, such as "1 or 2 followers".
+pub(super) fn clusters(settings: &[&Setting]) -> String {
+    let sizes = settings.iter().map(|setting| setting.replicas());
+    let (fewest, most) = sizes.minmax().into_option().expect("there is a setting");
+    match settings.iter().find(|setting| setting.hidden > 0) {
+        Some(setting) if !setting.counts_replicas() => "any number of followers".to_owned(),
+        // A larger cluster has no setting if the rule cannot tell it from a smaller one.
+        Some(_) if fewest < MAX_REPLICAS => format!("{fewest} to {MAX_REPLICAS} replicas"),
+        Some(_) => format!("{fewest} replicas"),
+        None if fewest < most => "1 or 2 followers".to_owned(),
+        None => counted(fewest - 1, "follower"),
+    }
+}
+
+pub(super) struct Table<'a> {
+    pub request: &'a Request,
+    /// The selected settings, without the confirmations.
+    pub settings: &'a [Setting],
+    /// In the order of [`Results::matrix`](crate::check::Results::matrix).
+    pub findings: &'a [Finding],
+}
+
+impl Table<'_> {
+    /// Returns the row of a property.
+    pub(super) fn row(&self, counter: &Counter, name: &str, statement: &str) -> Sentence {
+        let profiles = self
+            .findings
+            .iter()
+            .map(|finding| finding.setting.profile_name())
+            .unique();
+        let results = profiles.filter_map(|profile| {
+            let cells = self.findings.iter().positions(|finding| {
+                finding.setting.profile_name() == profile
+                    && finding.name_and_statement() == (name, statement)
+            });
+            self.entry(profile, counter, &cells.collect_vec())
+        });
+
+        Sentence {
+            sentence: if OWN.contains(&counter) {
+                statement.to_owned()
+            } else {
+                capitalize(statement) + "."
+            },
+            property: name.to_owned(),
+            kind: counter.info.kind,
+            allowed: false,
+            violation: counter.harm.map(|harm| format!("the leader can {harm}")),
+            results: results.collect(),
+        }
+    }
+
+    /// Combines the findings at the indices `cells`. Returns `None` if the profile does not have the property.
+    fn entry(&self, profile: &str, counter: &Counter, cells: &[usize]) -> Option<ProfileResult> {
+        let selected = self.settings.iter().filter(|setting| {
+            setting.profile_name() == profile && setting.own_invariant().is_none()
+        });
+        let selected = selected.collect_vec();
+        let findings = cells.iter().map(|&cell| &self.findings[cell]).collect_vec();
+        let mut result = ProfileResult {
+            profile: profile.to_owned(),
+            condition: None,
+            // Of equally bad results, the first has the simplest setting.
+            cell: cells
+                .iter()
+                .copied()
+                .rev()
+                .max_by_key(|&cell| severity(&self.findings[cell])),
+            verdict: Verdict::NotTested,
+            detail: String::new(),
+            covers: None,
+            known_bug: None,
+        };
+        let Some(worst) = result.cell.map(|cell| &self.findings[cell]) else {
+            // An invariant in one rule's file does not apply to the others.
+            let is_expected = !OWN.contains(&counter) && (counter.is_promised)(selected[0]);
+            return is_expected.then_some(result);
+        };
+
+        result.verdict = worst.verdict;
+        result.known_bug = worst.known_bug(self.request);
+        result.covers =
+            (worst.verdict == Verdict::Holds).then(|| covered(counter, &selected, &findings));
+
+        let with_one = findings
+            .iter()
+            .filter(|finding| finding.setting.replicas() == 2);
+        let holds_with_one = with_one.map(|finding| finding.verdict).max() == Some(Verdict::Holds);
+        let detail = match (result.known_bug, &result.covers) {
+            _ if worst.is_unconfirmed => "not confirmed".to_owned(),
+            (Some(ticket), _) => format!("bug {ticket}"),
+            (_, Some(covers)) if *covers != clusters(&selected) => {
+                format!("{} with {covers}", worst.detail())
+            }
+            _ if worst.verdict == Verdict::Violated && holds_with_one => {
+                worst.detail() + " with 2 followers"
+            }
+            _ => worst.detail(),
+        };
+        result.detail = detail.trim_start().to_owned();
+        Some(result)
+    }
+}
+
+/// Orders the findings of one property from the best to the worst.
+fn severity(finding: &Finding) -> impl Ord {
+    // With hidden followers, the bound of a delay is not a time.
+    let is_comparable = finding.counter.limit != Limit::FiniteDelay || finding.setting.hidden == 0;
+    let size = finding
+        .bound
+        .as_ref()
+        .filter(|_| is_comparable)
+        .and_then(Bound::size);
+    (finding.verdict, finding.is_unconfirmed, size)
+}
+
+/// Names the clusters in which a property holds. `selected` are the settings of its rule.
+fn covered(counter: &Counter, selected: &[&Setting], findings: &[&Finding]) -> String {
+    let mut searched = findings
+        .iter()
+        .map(|finding| &finding.setting)
+        .collect_vec();
+
+    // A setting with hidden followers has no finding if real followers have refuted its violation.
+    let mut needed = selected
+        .iter()
+        .filter(|setting| counter.applies_to(setting));
+    if !needed.all(|setting| searched.contains(setting)) {
+        searched.retain(|setting| setting.hidden == 0);
+    }
+    clusters(&searched)
+}
