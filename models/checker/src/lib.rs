@@ -30,7 +30,7 @@ pub use limits::{Limits, StopReason};
 pub use memory::{free_memory, release_memory};
 pub use property::{PropertyInfo, PropertyKind, PropertyResults};
 pub use report::{ActionCount, PropertyReport, Report, Verdict};
-pub use search::{OnProgress, check};
+pub use search::{OnProgress, Paths, check, check_with_paths};
 
 /// The maximum number of properties of a model, `always` and `sometimes` together.
 pub const MAX_PROPERTIES: usize = 32;

@@ -1,5 +1,6 @@
 //! Runs stateright's breadth-first search on one thread. With more, its paths and its depth depend on a race.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
@@ -21,11 +22,30 @@ pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
 /// # Panics
 /// If the model panics.
 pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) -> Report {
+    check_with_paths(model, limits, progress).0
+}
+
+/// The states and actions of each counterexample, by the index of its property.
+pub type Paths<M> = BTreeMap<usize, Vec<PathStep<<M as Model>::State, <M as Model>::Action>>>;
+
+/// As [`check`], and also returns the counterexamples in the model's own types.
+///
+/// # Panics
+/// If the model panics.
+pub fn check_with_paths<M: Describe>(
+    model: &M,
+    limits: &Limits,
+    progress: OnProgress<'_>,
+) -> (Report, Paths<M>) {
     let started = Instant::now();
     let mut stopped = limits.reached(started);
     if stopped.is_some() {
-        return Report::new(model, &Counters::default(), stopped);
+        return (
+            Report::new(model, &Counters::default(), stopped),
+            BTreeMap::new(),
+        );
     }
+
     let counters = Arc::new(Counters::default());
     let properties = model.property_info();
     let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
@@ -40,6 +60,7 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
         wanted: wanted.filter(|it| !it.is_empty()),
         counters: Arc::clone(&counters),
     };
+
     let mut checker = instrumented.checker().spawn_bfs();
     join_with_ticks(checker.handles(), &mut || {
         stopped = stopped.or_else(|| limits.reached(started));
@@ -47,6 +68,7 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
         progress(counters.states.load(Relaxed));
     });
     progress(counters.states.load(Relaxed));
+
     let reason = if checker.model().has_found_wanted() {
         StopReason::Found
     } else {
@@ -55,11 +77,13 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
     let stopped = counters.stop.load(Relaxed).then_some(reason);
     let mut report = Report::new(model, &counters, stopped);
     report.depth = u32::try_from(checker.max_depth()).ok();
+
     // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
     counters.stop.store(false, Relaxed);
-    let mut paths = checker.discoveries();
+    let mut discoveries = checker.discoveries();
+    let mut paths = BTreeMap::new();
     for (index, property) in report.properties.iter_mut().enumerate() {
-        let Some(path) = paths.remove(&*property.name) else {
+        let Some(path) = discoveries.remove(&*property.name) else {
             continue;
         };
         let mut action = None;
@@ -69,9 +93,11 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
             action: std::mem::replace(&mut action, next),
             state,
         });
-        property.counterexample = Some(counterexample::trace(model, index, &Vec::from_iter(path)));
+        let path = Vec::from_iter(path);
+        property.counterexample = Some(counterexample::trace(model, index, &path));
+        paths.insert(index, path);
     }
-    report
+    (report, paths)
 }
 
 /// Joins the threads, and passes on their panics. Meanwhile, calls `tick` every [`Limits::POLL_INTERVAL`].

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use isrlab_checker::{Describe, Limits, Report, StopReason, check};
+use isrlab_checker::{Describe, Limits, Paths, Report, StopReason, check_with_paths};
 
 /// The number of steps between two readings of the clock.
 const POLL_EVERY: usize = 4_096;
@@ -62,12 +62,16 @@ impl<'a> Budget<'a> {
     }
 
     /// Searches a model with stateright, in the time that is left. See [`Limits::until_violated`].
-    pub(crate) fn search(&self, model: &impl Describe, until_violated: Vec<String>) -> Report {
+    pub(crate) fn search<M: Describe>(
+        &self,
+        model: &M,
+        until_violated: Vec<String>,
+    ) -> (Report, Paths<M>) {
         let limits = Limits {
             until_violated,
             ..self.limits.remaining(self.started)
         };
-        check(model, &limits, &mut |states| self.report(states))
+        check_with_paths(model, &limits, &mut |states| self.report(states))
     }
 
     /// Returns the largest number of states that a phase has reported as progress.

@@ -1,7 +1,7 @@
 //! Confirms the graph analysis. One search by stateright must reach each finite bound, and exceed none. Each cycle is
 //! executed.
 
-use isrlab_checker::{Report, Verdict, retrace};
+use isrlab_checker::{Paths, Report, Verdict};
 use itertools::Itertools;
 
 use super::Bound;
@@ -53,7 +53,7 @@ pub fn verify(
         setting: setting.clone(),
         monitors: monitors.collect(),
     };
-    let report = budget.search(&model, Vec::new());
+    let (report, paths) = budget.search(&model, Vec::new());
     if report
         .property(IsrModel::EXACT.name)
         .is_some_and(|it| it.verdict == Verdict::Violated)
@@ -73,7 +73,7 @@ pub fn verify(
         if ![expected, Verdict::Inconclusive].contains(&verdict) {
             return Err(Mismatch::NotConfirmed(name));
         }
-        Ok(discovered_run(&model, &report, counter))
+        Ok(discovered_run(&model, &paths, counter))
     };
     let witnesses = bounds.iter().map(confirm).try_collect()?;
     Ok((report, witnesses))
@@ -102,21 +102,24 @@ pub(crate) fn counterexample(
             exact: None,
         }],
     };
-    let report = budget.search(&model, vec![name.to_owned()]);
+    let (report, paths) = budget.search(&model, vec![name.to_owned()]);
     match report.properties[0].verdict {
         Verdict::Holds | Verdict::NotTested => Err(Mismatch::NotConfirmed(name)),
-        _ => Ok(discovered_run(&model, &report, counter)),
+        _ => Ok(discovered_run(&model, &paths, counter)),
     }
 }
 
 /// Returns the run in which stateright saw a counter exceed its monitor's maximum.
-fn discovered_run(model: &IsrModel, report: &Report, counter: &'static Counter) -> Option<Witness> {
+fn discovered_run(
+    model: &IsrModel,
+    paths: &Paths<IsrModel>,
+    counter: &'static Counter,
+) -> Option<Witness> {
     let index = model
         .monitors
         .iter()
         .position(|monitor| monitor.counter == counter)?;
-    let trace = report.properties[index].counterexample.as_ref()?;
-    let path = retrace(model, trace).expect("a trace follows its own model");
+    let path = paths.get(&index)?;
 
     let witness = Witness {
         setting: model.setting.clone(),
