@@ -140,7 +140,7 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     };
 
     if witness.counter == EARLIER_COMMITS {
-        add_loss(&mut file, &schedule, end, sample_every)?;
+        add_loss(&mut file, &schedule, end, sample_every);
     }
     add_definitions(&mut file, witness, &profile);
     // Another profile may avoid the counterexample, and that is no failure.
@@ -166,17 +166,12 @@ const ELECTION_MICROS: u64 = 1_000_000;
 
 /// Continues a run with the election of broker 2, which lacks a record that the previous leader committed. The run ends
 /// at `end`, and times are in microseconds.
-fn add_loss(
-    file: &mut ScenarioFile,
-    schedule: &Schedule,
-    end: u64,
-    sample_every: u64,
-) -> Result<(), ReplayError> {
+fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, end: u64, sample_every: u64) {
     let last = schedule.states.last().expect("a schedule has a start");
+    let about = file.about.get_or_insert_default();
     if !last.isr.contains(1) {
-        return Err(ReplayError::Unsupported(
-            "the leader removes broker 2 within the same millisecond, so no election can show the loss; try a larger --lag",
-        ));
+        *about += "\nThe leader removes broker 2 within the same millisecond, so no election can show the loss.\n";
+        return;
     }
 
     file.faults.push(Fault {
@@ -195,11 +190,9 @@ fn add_loss(
     if let Some(marked) = file.expectations.last_mut() {
         marked.that += &format!(". Then {loss}");
     }
-    if let Some(about) = &mut file.about {
-        *about += &format!(
-            "\nThen {loss}. It was written before this run, so records_lost does not count it.\n"
-        );
-    }
+    *about += &format!(
+        "\nThen {loss}. It was written before this run, so records_lost does not count it.\n"
+    );
 
     let mut lacking =
         (0..=last.actual_leo.len()).map(|slot| format!("leo({}) <= {record}", broker_id(slot)));
@@ -210,7 +203,6 @@ fn add_loss(
         ..Expect::default()
     });
     file.duration = micros(truncated_at);
-    Ok(())
 }
 
 /// Adds the user's rule, and the invariant that the run violates. An invariant about `faults` is left
