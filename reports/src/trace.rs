@@ -189,6 +189,7 @@ impl Observer for Tracer<'_> {
                 }
                 | Evidence::FinalLog { .. }
                 | Evidence::UncleanIsr(_)
+                | Evidence::CandidatesChanged { .. }
                 | Evidence::IntactReplica { .. }
                 | Evidence::StatusChanged { .. },
             ) => {}

@@ -92,6 +92,9 @@ fn verb(check: &Check) -> &'static str {
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
         (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",
+        (_, Status::Allowed) if check.policy == Some(Policy::KnownRisk) => {
+            " is violated by a known bug"
+        }
         (_, Status::Allowed) => " is violated as expected",
         (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",
         _ => " is violated",

@@ -108,6 +108,8 @@ pub enum Policy {
     Required,
     /// The violation was not expected, but is allowed by name.
     Allowed,
+    /// A known bug of this Kafka version has put records at risk. Their loss would be another check.
+    KnownRisk,
 }
 
 /// One statement about one run, one model, or a whole command.

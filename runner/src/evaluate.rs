@@ -13,7 +13,9 @@ use isrlab_sim::summary::{
 };
 use itertools::Itertools;
 
-use crate::{Cell, Check, CheckKind, HEADLINES, Headline, InvariantFacts, Status, Violation};
+use crate::{
+    Cell, Check, CheckKind, HEADLINES, Headline, InvariantFacts, Policy, Status, Violation,
+};
 
 /// The name of the harm of a load that the cluster cannot carry.
 pub const OVERLOAD: &str = "the cluster cannot keep up";
@@ -82,6 +84,19 @@ pub(crate) fn checks(
     checks.extend(harms(cell, summary).map(|name| harm(name, summary)));
     checks.extend(coarse_load(cell));
     checks
+}
+
+/// Turns a violation of `candidates-complete` into a warning if a known bug of the simulated version causes it.
+///
+/// For example, every election before Kafka 0.11 can have one (KAFKA-1211). A loss that follows still fails the run.
+pub(crate) fn excuse_known_risk(check: &mut Check) {
+    let is_risk =
+        check.kind == CheckKind::Guarantee && check.name == Property::CandidatesComplete.name();
+    let is_known = || Cause::all().any(|cause| cause.is_known_bug() && cause.name() == check.cause);
+    if is_risk && check.status == Status::Violated && check.policy.is_none() && is_known() {
+        check.status = Status::Allowed;
+        check.policy = Some(Policy::KnownRisk);
+    }
 }
 
 /// A harm that a coarse load may have caused stays a warning, and its evidence says so.
@@ -157,6 +172,8 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 .iter()
                 .filter(|it| it.property == found.property);
             own.map(describe_report).join("; ")
+        } else if let Some(candidate) = findings.incomplete_candidate(found) {
+            candidate.to_string()
         } else {
             findings.repetition_note("")
         };
@@ -188,7 +205,17 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             None => checks.push(check),
         }
     }
-    checks.sort_by_key(|check| check.violation.as_ref().map(|it| it.records == 0));
+    // A harm comes before the risk that led to it.
+    checks.sort_by_key(|check| {
+        let has_no_records = check
+            .violation
+            .as_ref()
+            .map(|violation| violation.records == 0);
+        (
+            has_no_records,
+            check.name == Property::CandidatesComplete.name(),
+        )
+    });
     let subject = cell.spec.subject();
     checks.extend(Property::ALL.iter().filter_map(|&property| {
         let evaluation = findings.evaluations.get(property);

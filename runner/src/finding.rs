@@ -1,14 +1,16 @@
 //! The identity of a failure, for the fuzzer and the shrinker.
 
+use std::cmp::Ordering;
 use std::fmt;
 
+use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use crate::{Check, CheckKind, EXPECTATION, Status};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// One of `SelfCheck` to `AllowedLoss`. It sorts the most serious findings first.
     pub kind: CheckKind,
@@ -47,9 +49,35 @@ impl Finding {
         findings.sorted().dedup().collect()
     }
 
+    /// Whether a run has put records at risk (`candidates-complete`). The findings of a model have no cause, and never count.
+    pub fn is_risk(&self) -> bool {
+        self.property == Property::CandidatesComplete.name() && !self.cause.is_empty()
+    }
+
     /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.
     pub fn is_named(&self, name: &str) -> bool {
         name == self.cause || name == self.property || name == self.to_string()
+    }
+}
+
+/// The most serious finding comes first. Among guarantees, a risk is the last.
+impl Ord for Finding {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let [own, others] = [self, other].map(|finding| {
+            (
+                finding.kind,
+                finding.is_risk(),
+                &finding.property,
+                &finding.cause,
+            )
+        });
+        own.cmp(&others)
+    }
+}
+
+impl PartialOrd for Finding {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

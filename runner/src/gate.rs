@@ -1,6 +1,7 @@
 //! `--require` and `--allow`, for runs and models alike.
 
 use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownName};
+use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +59,17 @@ impl Gate {
         self.require.iter().any(|name| name == property)
     }
 
-    /// Whether it excuses a violation. Nothing excuses a failed self-check.
+    /// Whether it excuses a violation. Nothing excuses a failed self-check. A name that allows a loss also allows its risk.
     pub fn allows(&self, finding: &Finding) -> bool {
-        let matches = |name: &String| name == ALLOW_ALL || finding.is_named(name);
+        let loss = finding.is_risk().then(|| Finding {
+            property: Property::AcknowledgedIsKept.name().to_owned(),
+            ..finding.clone()
+        });
+        let matches = |name: &String| {
+            name == ALLOW_ALL
+                || finding.is_named(name)
+                || loss.as_ref().is_some_and(|loss| loss.is_named(name))
+        };
         finding.kind != CheckKind::SelfCheck
             && !self.requires(&finding.property)
             && self.allow.iter().any(matches)

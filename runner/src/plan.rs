@@ -83,6 +83,8 @@ pub struct Cell {
     pub layout: Arc<Layout>,
     /// Applies to the checks of each run.
     pub(crate) gate: Gate,
+    /// The fuzzer has drawn it. A known bug is then a finding even if it only puts records at risk.
+    pub(crate) is_search: bool,
 }
 
 impl Cell {
@@ -94,6 +96,7 @@ impl Cell {
         let spec = scenario.cluster_spec(profile)?;
         Ok(Cell {
             number,
+            is_search: false,
             layout: Arc::new(Layout::of(&spec)),
             gate: Gate::default().with_scenario(&scenario),
             scenario,

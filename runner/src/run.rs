@@ -30,6 +30,9 @@ impl Run {
     ) -> Self {
         let mut checks = evaluate::checks(cell, expectations, &summary);
         checks.iter_mut().for_each(|check| cell.gate.apply(check));
+        if !cell.is_search {
+            checks.iter_mut().for_each(evaluate::excuse_known_risk);
+        }
         checks.extend(cell.gate.untested(checks.iter()));
         checks.push(settling::check(cell, &summary, &checks));
         let record = RunRecord {

@@ -3,6 +3,7 @@
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::Recovery;
+use isrlab_sim::properties::Property;
 use isrlab_sim::summary::{CutShort, RunSummary};
 
 use crate::{Cell, Check, CheckKind, Status};
@@ -32,6 +33,8 @@ fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Ch
         allowed.any(|it| it.kind.is_property() && it.name == name && it.cause == cause)
     };
     let guarantees = (summary.history.violations.iter())
+        // A risk alone has no effect on the run.
+        .filter(|violation| violation.property != Property::CandidatesComplete)
         .filter(|it| is_allowed(it.property.name(), it.cause.name()))
         .map(|it| (it.partition, it.at));
     // An invariant causes nothing, but it can describe the same change or outage.

@@ -4,7 +4,7 @@ use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
-use isrlab_sim::protocol::properties::partition::CANDIDATES_COMPLETE;
+use isrlab_sim::protocol::properties::Property::CandidatesComplete;
 use itertools::Itertools;
 use strum::IntoDiscriminant;
 
@@ -285,7 +285,7 @@ fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
         .filter(|(_, it)| it.is_committed)
         .find_map(|(number, record)| {
             let problem = match guarantee.violation {
-                _ if guarantee.info.name == CANDIDATES_COMPLETE && record.is_guaranteed() => {
+                _ if guarantee.info.name == CandidatesComplete.name() && record.is_guaranteed() => {
                     let id = BrokerId(view.incomplete_candidate(record.id)? as u16);
                     let condition = if state.nodes.partition().replicas.contains(&id) {
                         ""

@@ -80,6 +80,7 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) 
     narrator.writes();
     narrator.outages();
     narrator.errors();
+    narrator.incomplete_candidates();
     narrator.losses();
     narrator.drafts.retain(|it| {
         it.partition
@@ -776,6 +777,24 @@ impl<'a> Narrator<'a> {
                 let election = loss.leader.map(|_| causes.of_leader(ns, partition));
                 because(loss.cause.describe().1, election.unwrap_or_default())
             });
+        }
+    }
+
+    /// Adds the brokers whose election would lose records. A partition with a loss has the story of that loss instead.
+    fn incomplete_candidates(&mut self) {
+        let findings = &self.run.summary.history;
+        let forbidden = findings
+            .losses
+            .iter()
+            .filter(|loss| loss.allowed_by.is_none());
+        let with_loss = BTreeSet::from_iter(forbidden.map(|loss| loss.partition));
+        for candidate in &findings.incomplete_candidates {
+            if !with_loss.contains(&candidate.partition) {
+                self.about(candidate.partition)
+                    .add(candidate.at, Key, candidate.to_string())
+                    .by([Broker(candidate.broker)])
+                    .tone(Tone::Bad);
+            }
         }
     }
 }

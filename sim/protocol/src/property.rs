@@ -126,6 +126,12 @@ properties! {
         premise: "a fault has ended",
         applies: |_| true,
     }
+    Guarantee CandidatesComplete {
+        name: "candidates-complete",
+        sentence: "each serving broker in the ISR or the ELR has every committed record",
+        premise: "a record with acks=all is committed",
+        applies: |_| true,
+    }
     Guarantee HighWatermarkMonotonic {
         name: "high-watermark-holds",
         sentence: "the high watermark never falls under one leader",

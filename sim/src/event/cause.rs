@@ -52,6 +52,14 @@ impl Cause {
             .chain(Defect::ALL.map(Cause::Defect))
     }
 
+    /// Whether it is a known bug of Kafka, and not a fault, a setting or the user's own code.
+    pub fn is_known_bug(self) -> bool {
+        matches!(
+            self,
+            Cause::Defect(_) | Cause::JoinedEarly | Cause::MovingLogEnd
+        )
+    }
+
     /// Its name in scenarios and reports.
     pub const fn name(self) -> &'static str {
         self.describe().0

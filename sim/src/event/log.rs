@@ -50,6 +50,15 @@ impl Log {
         span.without(self.between(span.start, span.end))
     }
 
+    /// Whether it has all records of `span`.
+    #[inline]
+    pub(crate) fn contains(&self, span: Span) -> bool {
+        let covers = |ours: &Span| {
+            ours.term == span.term && ours.start <= span.start && span.end <= ours.end
+        };
+        self.last.as_ref().is_some_and(covers) || self.earlier.iter().any(covers)
+    }
+
     /// Whether it has any record of `span`.
     pub(crate) fn overlaps(&self, span: Span) -> bool {
         self.between(span.start, span.end)

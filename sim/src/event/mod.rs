@@ -28,7 +28,7 @@ pub use evaluation::{Evaluation, Evaluations};
 pub use lag::{Drained, LagParts, LagSample, QuietRises, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;
-pub use record::{Batch, Evidence, RecordEvent, Removal, Replica, Status};
+pub use record::{Batch, Candidates, Evidence, RecordEvent, Removal, Replica, Status};
 pub(crate) use resource::Meter;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use scope::Scope;

@@ -7,7 +7,7 @@ use crate::properties::Property;
 use crate::protocol::client::Shortage;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
-use crate::protocol::{Offset, ProduceError};
+use crate::protocol::{Offset, ProduceError, ReplicaSet};
 use crate::spec::Stream;
 
 /// A step in the life of records. It holds only data that the emitting node has.
@@ -237,6 +237,14 @@ pub enum Evidence {
         /// An eligible replica has not stopped uncleanly since it was last in sync.
         exists: bool,
     },
+    /// The serving replicas that the controller could elect cleanly differ from the last ones reported.
+    CandidatesChanged {
+        /// The partition whose ISR, ELR or brokers changed.
+        partition: PartitionIndex,
+        /// They apply from now on.
+        #[serde(skip)]
+        candidates: Candidates,
+    },
     /// The health of a partition differs from the last one reported.
     StatusChanged {
         /// The partition whose health changed.
@@ -326,6 +334,15 @@ pub struct Replica {
     pub partition: PartitionIndex,
     /// The `broker.id`.
     pub broker: i32,
+}
+
+/// The replicas that must have every committed record. Slots index [`PartitionInfo::brokers`](crate::history::PartitionInfo::brokers).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Candidates {
+    /// The members of the controller's ISR and ELR whose brokers accept connections.
+    pub serving: ReplicaSet,
+    /// The members of the ELR that a reassignment has removed (`removed-replica-elected`). They only serve to name a cause.
+    pub removed: ReplicaSet,
 }
 
 /// The health of a partition, as the controller and an operator see it.

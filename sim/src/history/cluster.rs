@@ -4,7 +4,8 @@ use super::HistoryChecker;
 use super::diagnosis::still_stalls;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
-use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Status, Stream};
+use crate::event::{BrokerChangeKind, Change, Evidence, PartitionIndex, Removal, Status, Stream};
+use crate::protocol::Offset;
 
 impl HistoryChecker {
     #[inline(never)]
@@ -18,14 +19,12 @@ impl HistoryChecker {
                 .replicas(it.partition)
                 .take_role(it.broker, it.leader_epoch),
             Change::Role(it) => self.lead(it.partition, it.broker, it.leader_epoch),
-            Change::Truncation(it) => self
-                .replicas(it.partition)
-                .truncate(now, it.broker, it.to, it.reason),
+            Change::Truncation(it) => self.truncate(it.partition, it.broker, it.to, it.reason),
             Change::LogDeleted {
                 partition,
                 broker,
                 reason,
-            } => self.replicas(partition).truncate(now, broker, 0, reason),
+            } => self.truncate(partition, broker, 0, reason),
             Change::MinIsr { partition, value } => {
                 let PartitionHistory {
                     replicas, written, ..
@@ -75,6 +74,7 @@ impl HistoryChecker {
             }
             Evidence::Throttled { partition } => self.recovery.throttled(now, partition),
             Evidence::FinalLog { replica, last } => {
+                self.check_candidates();
                 let is_same = self.replicas(replica.partition).log(replica.broker).last() == last;
                 self.check_consistent(is_same, replica.partition);
             }
@@ -84,6 +84,16 @@ impl HistoryChecker {
             Evidence::UncleanIsr(it) => self.replicas(it.partition).elect(now, it),
             Evidence::IntactReplica { partition, exists } => {
                 self.replicas(partition).has_intact = exists;
+            }
+            Evidence::CandidatesChanged {
+                partition,
+                candidates,
+            } => {
+                let former =
+                    std::mem::replace(&mut self.replicas(partition).candidates, candidates);
+                if !candidates.serving.is_subset_of(former.serving) {
+                    self.doubted.push(partition);
+                }
             }
             Evidence::StatusChanged { partition, status } => {
                 self.set_status(now, partition, status)
@@ -113,6 +123,13 @@ impl HistoryChecker {
             }
             Evidence::FaultApplied { .. } => {}
         }
+    }
+
+    fn truncate(&mut self, partition: PartitionIndex, broker: i32, to: Offset, reason: Removal) {
+        self.partitions[partition]
+            .replicas
+            .truncate(self.now, broker, to, reason);
+        self.doubted.push(partition);
     }
 
     fn set_status(&mut self, now: SimTime, partition: PartitionIndex, status: Status) {

@@ -7,7 +7,7 @@ use super::{Health, LatencyDistribution, LatencyQuantiles, Outages, Overview, Re
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
 use crate::properties::Property;
-use crate::protocol::Acks;
+use crate::protocol::{Acks, Offset};
 
 /// The result of checking one history. Every report takes its numbers from here.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,6 +24,8 @@ pub struct Findings {
     pub violations: Vec<Violation>,
     /// In order of time. Their records add up to [`RecordCounts::lost`].
     pub losses: Vec<LostRecords>,
+    /// In order of time. Each violation of `candidates-complete` has one with its partition and time.
+    pub incomplete_candidates: Vec<IncompleteCandidate>,
     /// In order of time. Their records add up to [`RecordCounts::duplicated`].
     pub duplicates: Vec<Duplicate>,
     /// From `send` to the acknowledgement, for each record. Long waits of failed and pending records count too.
@@ -164,6 +166,29 @@ impl std::fmt::Display for Violation {
     }
 }
 
+/// A serving broker that the controller could elect, although it lacks a committed record. It displays as a clause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IncompleteCandidate {
+    /// When that began.
+    pub at: SimTime,
+    /// Where the record was committed.
+    pub partition: PartitionIndex,
+    /// The `broker.id`.
+    pub broker: i32,
+    /// The offset of a record that its election would lose.
+    pub offset: Offset,
+}
+
+impl std::fmt::Display for IncompleteCandidate {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "broker {} could be elected without the committed record {}",
+            self.broker, self.offset
+        )
+    }
+}
+
 /// Acknowledged records that are not in the final log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LostRecords {
@@ -209,6 +234,19 @@ impl Findings {
             "" => String::new(),
             names => format!("{separator}in a repetition of the run with {names} fixed"),
         }
+    }
+
+    /// Returns the broker and the record behind a violation of `candidates-complete`; `None` for other properties.
+    pub fn incomplete_candidate(&self, violation: &Violation) -> Option<&IncompleteCandidate> {
+        if violation.property != Property::CandidatesComplete {
+            return None;
+        }
+        let first = self
+            .incomplete_candidates
+            .partition_point(|candidate| candidate.at < violation.at);
+        self.incomplete_candidates[first..]
+            .iter()
+            .find(|candidate| candidate.partition == violation.partition)
     }
 
     /// The violations that no setting allows.

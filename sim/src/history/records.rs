@@ -36,6 +36,8 @@ pub(super) struct PartitionHistory {
     pub commits: Commits,
     /// The defect that is blamed if the partition does not recover.
     pub stalled_by: Option<Cause>,
+    /// The causes for which it has violated `candidates-complete`.
+    pub incomplete_by: Vec<Cause>,
     /// The records that leaders appended for producers, with their `acks` settings.
     pub written: AcksLog,
     /// The records that retention deleted.
@@ -205,6 +207,9 @@ impl HistoryChecker {
                 } = &mut self.partitions[partition];
                 replicas.set_high_watermark(now, replica.broker, offset);
                 if is_serving_leader && self.config.observes_commits {
+                    if !replicas.candidates_have(replica.broker, offset) {
+                        self.doubted.push(partition);
+                    }
                     if replicas.commit(replica.broker, offset) {
                         commits.on_commit(now, offset < replicas.log(replica.broker).end());
                     }

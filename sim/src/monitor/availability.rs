@@ -284,6 +284,7 @@ impl Monitor {
             }
             self.emit_min_isr(view, partition, out);
             self.emit_status(view, partition, out);
+            self.emit_candidates(view, partition, out);
         }
         if self.interest.states {
             self.changed_states.extend(&self.changed_partitions);

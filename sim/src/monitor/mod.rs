@@ -288,6 +288,7 @@ impl Monitor {
             }));
             out.emit(Evidence::LeaderServes { replica, epoch });
             self.emit_status(view, partition, out);
+            self.emit_candidates(view, partition, out);
             if self.find_obstacle(view, partition, out.now).is_some() {
                 self.changed_partitions.push(partition);
             }

@@ -8,7 +8,7 @@ use super::removal::Progress;
 use super::{Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
-    Allowance, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
+    Allowance, Candidates, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
     IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Status,
 };
 use crate::properties::partition::PartitionView;
@@ -75,6 +75,8 @@ pub(super) struct PartitionRecord {
     pub needs_comparison: bool,
     /// The last status that was reported to the history.
     pub status: Status,
+    /// The last candidates that were reported to the history.
+    candidates: Candidates,
     /// A broker that takes more than a second for a produce request, and when it is done.
     pub slow_leader: Option<(BrokerId, SimTime)>,
     pub obstacle: Option<Obstacle>,
@@ -379,6 +381,35 @@ impl Monitor {
             .fold(record.min_isr, u32::min);
         if std::mem::replace(&mut record.lowest_min_isr, value) != value {
             out.emit(Change::MinIsr { partition, value });
+        }
+    }
+
+    /// Emits `CandidatesChanged` if the partition's candidates differ from the last ones emitted.
+    pub(super) fn emit_candidates(
+        &mut self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        out: &mut Reporter<'_>,
+    ) {
+        let hosts = &view.config.partitions[partition].hosts;
+        let record = &mut self.partitions[partition];
+        let is_serving =
+            |&slot: &ReplicaSlot| view.brokers[hosts[slot].broker.index()].is_serving();
+        let candidates = Candidates {
+            serving: record
+                .isr
+                .union(record.elr)
+                .iter()
+                .filter(is_serving)
+                .collect(),
+            removed: self.suspects[partition].removed_elr,
+        };
+
+        if std::mem::replace(&mut record.candidates, candidates) != candidates {
+            out.emit(Evidence::CandidatesChanged {
+                partition,
+                candidates,
+            });
         }
     }
 

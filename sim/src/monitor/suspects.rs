@@ -22,7 +22,7 @@ pub(super) struct Suspects {
     /// The replicas whose brokers have not registered since an unclean stop.
     unclean: ReplicaSet,
     /// The members of the ELR that a reassignment has removed. They may be replicas again.
-    removed_elr: ReplicaSet,
+    pub removed_elr: ReplicaSet,
     /// The members that a change of `min.insync.replicas` took from the ELR, while the ISR is too small.
     cleared_elr: ReplicaSet,
     /// The replicas that the ELR lacks because partition 0 has too few replicas.

@@ -2,7 +2,7 @@
 
 use crate::engine::SimTime;
 use crate::properties::Property;
-use crate::properties::partition::{CANDIDATES_COMPLETE, PartitionView, RecordId};
+use crate::properties::partition::{PartitionView, RecordId};
 
 /// The properties that a partition violated at each sampling time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,7 +17,7 @@ impl PropertyHistory {
     /// The names of the properties, followed by `nothing` for "none is violated".
     pub const NAMES: [&str; 4] = [
         Property::ReadIsKept.name(),
-        CANDIDATES_COMPLETE,
+        Property::CandidatesComplete.name(),
         Property::LogsAgree.name(),
         "nothing",
     ];

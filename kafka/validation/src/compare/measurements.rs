@@ -76,7 +76,9 @@ pub(crate) struct Measurements {
 impl Measurements {
     pub(crate) fn values(mut self, spec: &ClusterSpec, findings: &Findings) -> Values {
         let Findings { records, reads, .. } = findings;
-        let forbidden = findings.forbidden().map(|it| it.property);
+        let forbidden = findings.forbidden().map(|violation| violation.property);
+        // A risk has no effect that a real run could agree or disagree with.
+        let forbidden = forbidden.filter(|&property| property != Property::CandidatesComplete);
         let (observable, others): (Vec<_>, _) = forbidden.partition(|it| OBSERVABLE.contains(it));
         let has_loss = findings.losses.iter().any(|loss| loss.acks == Acks::All);
         // If no callback was late, the outages only waited for commits, and left no gap.

@@ -6,10 +6,6 @@ use smallvec::SmallVec;
 
 use crate::{History, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TermId};
 
-/// The name of the property that [`PartitionView::incomplete_candidate`] checks. A violation is the
-/// last step before a loss, so timed runs check it only on request.
-pub const CANDIDATES_COMPLETE: &str = "candidates-complete";
-
 /// Identifies a record: the term in which a leader wrote it (see [`crate::log`]), and its offset.
 pub type RecordId = (TermId, Offset);
 
@@ -66,7 +62,7 @@ impl PartitionView<'_> {
         }
     }
 
-    /// Returns a serving replica that can be elected although it lacks the record.
+    /// Returns a serving replica that can be elected although it lacks the record. That violates `candidates-complete`.
     pub fn incomplete_candidate(&self, record: RecordId) -> Option<ReplicaSlot> {
         self.candidates
             .iter()

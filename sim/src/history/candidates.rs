@@ -1,0 +1,144 @@
+//! Checks `candidates-complete`: a serving replica that the controller could elect cleanly has every committed record.
+//!
+//! Such a replica is a *candidate*. If it lacks a record, one more election loses that record. That election is often
+//! rare, so the checker asks what would happen if it took place now. `loss.rs` and `diagnosis.rs` then judge and
+//! explain the imagined loss, as they do a real one.
+//!
+//! A copy that a fault has destroyed is exempt. A record that is already lost is left to `committed-is-kept`.
+
+use super::diagnosis::cause_of_loss;
+use super::loss::{Loss, allowance};
+use super::records::PartitionHistory;
+use super::replicas::Removed;
+use super::{HistoryChecker, IncompleteCandidate};
+use crate::engine::SimTime;
+use crate::event::{Cause, Evaluation, LeaderChange, PartitionIndex, Span};
+use crate::properties::Property;
+use crate::protocol::profile::Defect;
+use crate::protocol::{Acks, ReplicaSlot};
+
+impl HistoryChecker {
+    /// Checks the partitions in which a candidate may have become incomplete.
+    ///
+    /// It runs after all events of an instant. For example, a leader reports a commit before the ISR change that allows it.
+    #[cold]
+    pub(super) fn check_candidates(&mut self) {
+        self.doubted.sort_unstable();
+        self.doubted.dedup();
+        for partition in std::mem::take(&mut self.doubted) {
+            for slot in self.partitions[partition]
+                .replicas
+                .candidates
+                .serving
+                .iter()
+            {
+                self.check_candidate(partition, slot);
+            }
+        }
+    }
+
+    fn check_candidate(&mut self, partition: PartitionIndex, slot: ReplicaSlot) {
+        let broker = self.config.partitions[partition].brokers[slot];
+        let history = &self.partitions[partition];
+        let missing = history.missing_commits(broker);
+        if missing.is_empty() {
+            return;
+        }
+
+        let defect = history
+            .replicas
+            .candidates
+            .removed
+            .contains(slot)
+            .then_some(Defect::RemovedReplicaElected);
+        for (span, cause) in history.losses_if_elected(broker, defect, &missing, self.now) {
+            let reported = &mut self.partitions[partition].incomplete_by;
+            if reported.contains(&cause) {
+                continue;
+            }
+
+            reported.push(cause);
+            self.record(
+                Property::CandidatesComplete,
+                Evaluation::Violated(cause),
+                partition,
+            );
+            self.findings
+                .incomplete_candidates
+                .push(IncompleteCandidate {
+                    at: self.now,
+                    partition,
+                    broker,
+                    offset: span.start,
+                });
+        }
+    }
+}
+
+impl PartitionHistory {
+    /// The premise of `candidates-complete`.
+    pub(super) fn has_promised_commit(&self) -> bool {
+        self.replicas
+            .committed()
+            .any(|span| self.has_acks_all(span))
+    }
+
+    fn has_acks_all(&self, span: Span) -> bool {
+        self.written.count(span).any(|(acks, _)| acks == Acks::All)
+    }
+
+    /// Returns the committed records that the partition still has, and that a broker lacks.
+    fn missing_commits(&self, broker: i32) -> Vec<Span> {
+        let log = self.replicas.log(broker);
+        let mut missing = Vec::new();
+        for committed in self
+            .replicas
+            .committed()
+            .filter(|&span| !log.contains(span))
+        {
+            for span in log.missing(committed) {
+                for kept in span.without(self.replicas.lost(span)) {
+                    missing.extend(kept.without(self.expired.spans()));
+                }
+            }
+        }
+        missing.sort_unstable();
+        missing.dedup();
+        missing
+    }
+
+    /// Imagines that a broker leads without the `missing` records. Returns each part whose loss is not allowed, with its cause.
+    ///
+    /// `defect` is the bug without which the broker would be no candidate.
+    fn losses_if_elected(
+        &self,
+        broker: i32,
+        defect: Option<Defect>,
+        missing: &[Span],
+        now: SimTime,
+    ) -> Vec<(Span, Cause)> {
+        let mut replicas = self.replicas.clone();
+        let election = LeaderChange {
+            to: Some(broker),
+            leader_epoch: i32::MAX,
+            defect,
+            ..LeaderChange::default()
+        };
+        replicas.elect(now, election);
+        replicas.lead(now, broker, election.leader_epoch);
+
+        let mut losses = Vec::new();
+        for part in missing
+            .iter()
+            .flat_map(|&span| replicas.uniform_parts(span))
+        {
+            let loss = Loss::new(&replicas, part, Acks::All);
+            let is_promised = self.has_acks_all(part) && allowance(&loss).is_none();
+            let is_destroyed = loss.final_removal(broker).is_some_and(Removed::is_by_fault);
+            if is_promised && !is_destroyed {
+                losses.push((part, cause_of_loss(&loss)));
+            }
+        }
+        losses
+    }
+}
