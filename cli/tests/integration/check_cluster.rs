@@ -140,7 +140,7 @@ fn the_headline_names_switches_and_given_steps() {
         ),
         ("--steps fence-1", "elected (only the given steps),"),
         (
-            "--search removed-replica-elected",
+            "--search removed-replica-elected --allow reassigned-to-target",
             "(kafka-4.4 without removed-replica-elected),",
         ),
     ] {

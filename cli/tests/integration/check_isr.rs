@@ -32,7 +32,10 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
         ("hybrid --rule hybrid --writes 1", "leaves-isr"),
-        ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
+        (
+            "equal-leo --gap 3",
+            "new-leader-keeps-isr no-flapping rejoins-isr stays-in-isr",
+        ),
         ("proposed-4485 --allow rejoins-isr", ""),
         ("pre-4485 --allow rejoins-isr", "no-flapping stays-in-isr"),
         ("pre-4485 --allow all --require g1", ""),

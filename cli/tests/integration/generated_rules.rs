@@ -195,11 +195,11 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
 #[test]
 fn some_rules_that_pass_the_model_do_no_harm() {
     let rules = Vec::from_iter(rules().into_iter().skip(6).step_by(10));
-    assert_eq!(compare(&rules, 64), [(0, 7), (1, 22), (3, 1)].into());
+    assert_eq!(compare(&rules, 64), [(0, 6), (1, 23), (3, 1)].into());
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn all_rules_that_pass_the_model_do_no_harm() {
-    assert_eq!(compare(&rules(), 1_024), [(0, 44), (1, 248), (3, 6)].into());
+    assert_eq!(compare(&rules(), 1_024), [(0, 42), (1, 250), (3, 6)].into());
 }

@@ -148,7 +148,7 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
             "stuck-reassignment",
             [
                 "broker 3 pauses",
-                "lists a replica as both added and removed",
+                "the reassignment completes (adds {3}, removes {2})",
             ],
         ),
         (

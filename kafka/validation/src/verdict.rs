@@ -326,15 +326,17 @@ impl<'a> Trigger<'a> {
 /// Returns the simulated violations that a real run must be able to show.
 ///
 /// A real run cannot judge `stays-in-isr`, because the logs lack the fetches. But it counts the removals, and compares
-/// them with the simulation. A violation of `candidates-complete` shows only if a loss follows.
+/// them with the simulation. The same applies to `new-leader-keeps-isr`. It has no check of `reassigned-to-target`.
+/// A violation of `candidates-complete` shows only if a loss follows.
 fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
     let violations = simulated.history.forbidden();
-    violations.filter(|violation| {
-        !matches!(
-            violation.property,
-            Property::StaysInIsr | Property::CandidatesComplete
-        )
-    })
+    let unchecked = [
+        Property::StaysInIsr,
+        Property::NewLeaderKeepsIsr,
+        Property::ReassignedToTarget,
+        Property::CandidatesComplete,
+    ];
+    violations.filter(move |violation| !unchecked.contains(&violation.property))
 }
 
 /// Returns each change after the warm-up, as its partition and the states before and after.

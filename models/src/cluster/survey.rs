@@ -43,7 +43,9 @@ const ALL_FIXES: &str = "--fixed forgotten-proposal --fixed removed-replica-elec
     --fixed stale-min-isr --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr";
 
 pub(crate) const SEARCHES: &[Search] = pairs! {
-    "removed-replica-elected": "--fencings 2 --reassignments 2", "" => "--fixed removed-replica-elected";
+    // Two reassignments also show `stuck-reassignment`.
+    "removed-replica-elected": "--fencings 2 --reassignments 2",
+        "" => "--fixed removed-replica-elected --fixed stuck-reassignment";
     "cleared-elr": "--fencings 2 --min-isr-changes 1", "" => "--fixed cleared-elr";
     "stale-min-isr": "--min-isr 1 --fencings 1 --min-isr-changes 1 --delays 2", "" => "--fixed stale-min-isr";
     "forgotten-proposal": "--min-isr 1 --lag-timeouts 2 --records 2 --every-order", "" => "--fixed forgotten-proposal";

@@ -53,6 +53,7 @@ pub(super) const DEFAULTS: Counter = Counter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Limit {
     Zero,
+    One,
     LagTime,
     FiniteTime,
     FiniteRemovals,
@@ -95,6 +96,7 @@ impl Counter {
     pub(super) fn limit_in(&self, setting: &Setting) -> Option<u16> {
         match self.limit {
             Limit::Zero => Some(0),
+            Limit::One => Some(1),
             Limit::LagTime => Some(setting.lag.into()),
             Limit::FiniteTime | Limit::FiniteRemovals | Limit::FiniteDelay => None,
             Limit::Own(_) => setting.own_invariant().map(|own| own.limit),

@@ -25,8 +25,9 @@ use crate::property::shared;
 use crate::text::counted;
 
 /// The built-in properties, in the order of the results.
-pub const ALL: [&Counter; 17] = [
+pub const ALL: [&Counter; 18] = [
     STAYS_IN_ISR,
+    NEW_LEADER_KEEPS_ISR,
     HAS_COMMITTED,
     EARLIER_COMMITS,
     HIGH_WATERMARK_ADVANCES,
@@ -151,6 +152,34 @@ pub const NEW_LEADER: &Counter = &Counter {
     harm: None,
     shows_commits: true,
     ..*STAYS_IN_ISR
+};
+
+/// The part of [`NEW_LEADER`] that Kafka promises since KAFKA-4441.
+///
+/// The counter is 1 while broker 2 has been in the ISR since the election, and 0 once it was outside. A removal adds 1,
+/// so only that of an original member exceeds the limit. This needs no further field in the state.
+const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
+    info: shared(Property::NewLeaderKeepsIsr).given("broker 2 keeps up in the ISR of a new leader"),
+    // Each release with the rule of post-4485 has the fix.
+    is_promised: |setting| {
+        setting.reset.counts_members_as_caught_up() || setting.isr_profile == IsrProfile::Post4485
+    },
+    applies: |setting| (NEW_LEADER.applies)(setting) && setting.reset.counts_members_as_caught_up(),
+    initial: |_| 1,
+    update: |step| {
+        let was_member = step.before.in_isr(0);
+        Update::count(step.effect.removed, was_member).given(was_member)
+    },
+    limit: Limit::One,
+    explain: |end| {
+        if end.effect.removed {
+            (NEW_LEADER.explain)(end)
+        } else {
+            "broker 2 is still in the ISR".into()
+        }
+    },
+    harm: Some("remove an ISR member that has kept up since the election"),
+    ..*NEW_LEADER
 };
 
 /// With [`EARLIER_COMMITS`], makes it safe to elect any ISR member. It covers each [`Invariant`](super::Invariant).

@@ -67,6 +67,7 @@ pub(crate) static CHECK: Check = Check {
             "start-offset-in-log",
             "no-record-lost",
             "acquired-until-expiry",
+            "within-delivery-limit",
             "skips-deleted",
             "count-never-falls",
         ];

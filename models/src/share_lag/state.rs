@@ -133,6 +133,9 @@ pub struct ShareLagState {
     pub(crate) log_moves: u32,
     /// Whether each record was ever finished: in a persisted terminal state, deleted from the log, or below a reset offset.
     pub(crate) done: ByOffset<bool>,
+    /// The deliveries of each unfinished record: the saved ones that the leader loaded, and all since. The model counts
+    /// them itself, so `within-delivery-limit` does not rely on the leader's counts.
+    pub(crate) delivered: ByOffset<u16>,
     /// The highest SPSO of any leader since the last offset reset.
     pub(crate) start_offset_max: Offset,
     /// The backlog has risen without new records, after `read`.
@@ -158,11 +161,18 @@ impl ShareLagState {
         self.records.push(RecordSlot::default());
         self.persisted.records.push(None);
         self.done.push(false);
+        self.delivered.push(0);
     }
 
     /// Gives one delivery count to all records that are finished for good, which merges equivalent states.
     /// No later write competes with their persisted state, so nothing reads their counts again.
     pub(super) fn forget_final_deliveries(&mut self, limit: u16) {
+        for (slot, delivered) in self.records.iter().zip(&mut self.delivered) {
+            if slot.state.is_none() || slot.is_settled() {
+                *delivered = 0;
+            }
+        }
+
         if !self.leader_is_current() {
             return;
         }
@@ -179,6 +189,11 @@ impl ShareLagState {
                 *deliveries = limit;
             }
         }
+    }
+
+    /// Returns the first record with more than `limit` deliveries.
+    pub(super) fn delivered_too_often(&self, limit: u16) -> Option<usize> {
+        self.delivered.iter().position(|&count| count > limit)
     }
 
     pub(super) fn mark_done(&mut self, offsets: Range<Offset>) {

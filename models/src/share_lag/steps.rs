@@ -152,6 +152,11 @@ impl ShareLagState {
         }
         self.set_share_state(&state);
         self.set_partition(&partition);
+
+        // Kafka forgets the deliveries that were not saved.
+        for (delivered, saved) in self.delivered.iter_mut().zip(&self.persisted.records) {
+            *delivered = saved.map_or(0, |(_, count)| count);
+        }
     }
 
     /// Ends the oldest write in flight. `None` if there is none. With `is_fenced`, outdated writes are refused.

@@ -31,16 +31,16 @@ const LARGE: [(&str, usize); 10] = [
         8,
     ),
     ("mirror-lag --all", 6 * (6 * 9 + 1)),
-    ("share-lag --all", 9 * (6 * 11 + 1)),
+    ("share-lag --all", 9 * (6 * 12 + 1)),
     // The pairs of faults with a violation that neither fault has alone.
     (
         "mirror-lag --condition restart+source-recreated --condition gaps+source-recreated",
         2 * 3 * 9,
     ),
-    ("share-lag --condition fail-over+response-lost", 2 * 11),
-    ("share-lag --condition fail-over+deletion", 2 * 12),
-    ("share-lag --condition write-lost+deletion", 2 * 12),
-    ("share-lag --condition response-lost+deletion", 2 * 12),
+    ("share-lag --condition fail-over+response-lost", 2 * 12),
+    ("share-lag --condition fail-over+deletion", 2 * 13),
+    ("share-lag --condition write-lost+deletion", 2 * 13),
+    ("share-lag --condition response-lost+deletion", 2 * 13),
 ];
 
 fn assert_as_expected(checks: &[(&str, usize)]) {

@@ -53,6 +53,8 @@ fn formula(setting: &Setting, name: &str) -> Option<u16> {
         // Of two followers, one can join with an old caught-up time while the other holds the high watermark back.
         "new-leader" if rule == MaxMessages => return None,
         "new-leader" => (removable || !resets_members || setting.followers == 2).into(),
+        // The counter is 1 for a member, and 2 at its removal.
+        "new-leader-keeps-isr" => 1 + u16::from(removable),
         "commits-resume" if rule == MaxMessages => return None,
         // A second slow follower can join while the first holds the high watermark back.
         "commits-resume" | "g1-strict" if rule == Proposed4485 && setting.followers == 2 => {
@@ -187,13 +189,16 @@ fn compare_hidden_with_real(rules: &[IsrProfile], lag: u8) -> usize {
 
 #[test]
 fn hidden_followers_have_the_bounds_of_real_ones_with_long_ticks() {
-    assert_eq!(compare_hidden_with_real(&[Pre4485, EqualLeo], 2), 2 * 33);
+    assert_eq!(compare_hidden_with_real(&[Pre4485, EqualLeo], 2), 33 + 34);
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn hidden_followers_have_the_bounds_of_real_ones() {
-    assert_eq!(compare_hidden_with_real(&IsrProfile::ALL, 4), 6 * 33);
+    assert_eq!(
+        compare_hidden_with_real(&IsrProfile::ALL, 4),
+        4 * 33 + 2 * 34
+    );
 }
 
 #[test]

@@ -118,11 +118,15 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 }
 
 /// The properties whose premises the simulator reports.
-const WITH_PREMISE: [Property; 19] = {
+const WITH_PREMISE: [Property; 23] = {
     use Property::*;
     [
         LeavesInTime,
         ReassignedInSync,
+        ReassignedToTarget,
+        NewLeaderKeepsIsr,
+        RetentionKeepsUncommitted,
+        WithinDeliveryLimit,
         RetryIsRecognised,
         LagNeverUnderstated,
         LagNeverNegative,

@@ -14,6 +14,8 @@ pub struct Subject<'a> {
     pub profile: &'a Profile,
     /// An operator may reassign a partition.
     pub has_reassignment: bool,
+    /// Retention can delete records within the run.
+    pub has_retention: bool,
     /// MirrorMaker 2 copies a topic.
     pub has_mirror: bool,
     /// A share group reads a topic.
@@ -29,6 +31,7 @@ impl<'a> Subject<'a> {
         Subject {
             profile,
             has_reassignment: false,
+            has_retention: false,
             has_mirror: false,
             has_share_group: false,
             has_timestamps: false,
@@ -176,6 +179,18 @@ properties! {
         premise: "a record is acknowledged with acks=all",
         applies: |_| true,
     }
+    Guarantee AppendNeedsMinIsr {
+        name: "append-needs-min-isr",
+        sentence: "a leader appends nothing with acks=all while its ISR is below min.insync.replicas, as far as it knows",
+        premise: "a leader appends with acks=all",
+        applies: |_| true,
+    }
+    Guarantee RetentionKeepsUncommitted {
+        name: "retention-keeps-uncommitted",
+        sentence: "retention never moves a leader's log start offset past its high watermark",
+        premise: "retention deletes records of a leader",
+        applies: |subject| subject.has_retention && subject.profile.retention_keeps_uncommitted,
+    }
     Guarantee IsrContainsLeader {
         name: "isr-contains-leader",
         sentence: "the ISR contains the leader",
@@ -213,6 +228,12 @@ properties! {
         // Before KIP-16 a burst of records removes a follower on purpose.
         applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages || it.profile.custom.is_some(),
     }
+    Guarantee NewLeaderKeepsIsr {
+        name: "new-leader-keeps-isr",
+        sentence: "a new leader keeps a follower that was in the ISR at the election and keeps up",
+        premise: "the leader looks for slow followers while a member has kept up since the election",
+        applies: |subject| subject.profile.new_leader_reset.counts_members_as_caught_up(),
+    }
     Guarantee G1 {
         name: "g1",
         sentence: "each ISR member had all committed records at some time in the last replica.lag.time.max.ms",
@@ -233,6 +254,12 @@ properties! {
         sentence: "a reassignment completes only with its added replicas in the ISR",
         premise: "a reassignment adds a replica and completes",
         applies: |it| it.has_reassignment,
+    }
+    Guarantee ReassignedToTarget {
+        name: "reassigned-to-target",
+        sentence: "a reassignment ends with its latest target, and a cancellation restores the original replicas",
+        premise: "a reassignment completes or is cancelled",
+        applies: |subject| subject.has_reassignment,
     }
     Guarantee RetryIsRecognised {
         name: "retry-is-recognised",
@@ -305,6 +332,12 @@ properties! {
         sentence: "every acquired record of a share group has a running lock",
         premise: "a record is acquired",
         applies: |it| it.has_share_group,
+    }
+    Guarantee WithinDeliveryLimit {
+        name: "within-delivery-limit",
+        sentence: "no record of a share group is delivered more often than the limit, apart from forgotten deliveries",
+        premise: "a record is delivered",
+        applies: |subject| subject.has_share_group,
     }
     Guarantee SkipsDeleted {
         name: "skips-deleted",

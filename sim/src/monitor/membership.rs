@@ -6,7 +6,10 @@
 //!
 //! The leader is *established* for such a follower once one of those fetches has started at the log end, or once they
 //! span a whole lag time. Before that, the leader may still remove the follower for its past. The first fetch from
-//! a new leader is never enough; the model has the probe `new-leader` for that time.
+//! a new leader is never enough.
+//!
+//! `new-leader-keeps-isr` covers that time for the members at the election, which counts as their first fetch
+//! (KAFKA-4441). For the other followers, the model has the probe `new-leader`.
 
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
@@ -28,9 +31,22 @@ struct Streak {
     log_end: Offset,
     /// The last fetch started at the log end.
     is_idle: bool,
+    /// It began with the election, and the follower has been in the ISR since.
+    is_since_election: bool,
 }
 
 impl Streak {
+    /// Counts an election as a fetch that has read the committed records. It does not establish the leader.
+    fn of_election(leader: &Leader, now: TimeMs) -> Self {
+        Streak {
+            established_at: TimeMs::MAX,
+            last_fetch: now,
+            log_end: leader.high_watermark(),
+            is_idle: false,
+            is_since_election: true,
+        }
+    }
+
     /// Whether the next fetch is not overdue. `known` is the leader's state of the follower.
     fn lasts(&self, known: &FollowerState, now: TimeMs, lag_time: TimeMs) -> bool {
         // Further fetches of an idle partition have no events. They only renew the caught-up time.
@@ -72,14 +88,17 @@ impl Follower {
         if is_idle {
             self.at_log_end = now;
         }
-        let established_at = match self.streak {
+
+        let continued = self
+            .streak
+            .filter(|streak| offsets.start >= streak.log_end && streak.lasts(known, now, lag_time));
+        let established_at = match continued {
             // A rule may compare a fetch with the previous one, which a new leader lacks.
             _ if is_idle && known.log_end_offset >= 0 => now,
-            Some(it) if offsets.start >= it.log_end && it.lasts(known, now, lag_time) => {
-                it.established_at
-            }
-            _ => now + lag_time,
+            Some(streak) => streak.established_at.min(now + lag_time),
+            None => now + lag_time,
         };
+
         self.offset = self.offset.max(offsets.start);
         self.is_unknown = false;
         self.streak = (offsets.end >= log_end).then_some(Streak {
@@ -87,7 +106,19 @@ impl Follower {
             last_fetch: now,
             log_end,
             is_idle,
+            is_since_election: continued.is_some_and(|streak| streak.is_since_election),
         });
+    }
+
+    /// The premise of `new-leader-keeps-isr`.
+    fn keeps_up_since_election(
+        &self,
+        known: &FollowerState,
+        now: TimeMs,
+        lag_time: TimeMs,
+    ) -> bool {
+        self.streak
+            .is_some_and(|streak| streak.is_since_election && streak.lasts(known, now, lag_time))
     }
 
     /// The premise of `stays-in-isr`.
@@ -106,8 +137,10 @@ pub(super) struct Membership {
     followers: [Follower; REPLICAS_MAX],
     /// When the broker began to lead without a break.
     since: TimeMs,
-    /// The members that the current ISR check must keep.
+    /// The members that the current ISR check must keep for `stays-in-isr`.
     must_stay: ReplicaSet,
+    /// The same for `new-leader-keeps-isr`.
+    must_stay_since_election: ReplicaSet,
     /// Why a member last got below the high watermark.
     cause: Option<Cause>,
 }
@@ -115,6 +148,7 @@ pub(super) struct Membership {
 impl Membership {
     /// Starts a leader epoch. As in the model, its members have the committed records.
     pub(super) fn new(leader: &Leader, now: SimTime) -> Self {
+        let election = Streak::of_election(leader, clock_ms(now));
         let follower = |slot| {
             let committed = if leader.isr().contains(slot) {
                 leader.high_watermark()
@@ -124,6 +158,7 @@ impl Membership {
             Follower {
                 offset: leader.follower(slot).log_end_offset.max(committed),
                 passed_at: clock_ms(now),
+                streak: leader.isr().contains(slot).then_some(election),
                 is_unknown: !leader.isr().contains(slot),
                 ..Follower::default()
             }
@@ -160,7 +195,11 @@ impl Membership {
                     last_fetch: now,
                     log_end,
                     is_idle: true,
+                    is_since_election: false,
                 });
+            } else if known.log_end_offset >= 0 || known.last_caught_up != now {
+                // The scenario has given the follower a past, so the run does not start with an election.
+                follower.streak = None;
             }
         }
         membership
@@ -207,6 +246,10 @@ impl Monitor {
             } if self.is_latest(partition, state) => {
                 if was_in_isr {
                     self.check_g1(partition, slot, log.high_watermark, out);
+                } else if let Some(streak) =
+                    &mut self.partitions[partition].membership.followers[slot].streak
+                {
+                    streak.is_since_election = false;
                 }
                 let offset = state.follower(slot).log_end_offset;
                 self.partitions[partition].membership.followers[slot].on_fetch(
@@ -279,43 +322,68 @@ impl Monitor {
         for slot in leader.isr_followers() {
             self.check_g1(partition, slot, leader.high_watermark(), out);
         }
-        if Property::StaysInIsr.applies(&Subject::of(&out.config.profile)) {
-            let (now, lag_time) = (clock_ms(out.now), out.config.leader.lag.time_max);
-            let membership = &mut self.partitions[partition].membership;
-            let must_stay = |&slot: &ReplicaSlot| {
-                membership.followers[slot].must_stay(leader.follower(slot), now, lag_time)
-            };
-            membership.must_stay = staying(leader).iter().filter(must_stay).collect();
+
+        let subject = Subject::of(&out.config.profile);
+        let now = clock_ms(out.now);
+        let lag_time = out.config.leader.lag.time_max;
+        let membership = &mut self.partitions[partition].membership;
+        for slot in staying(leader).iter() {
+            let follower = &membership.followers[slot];
+            let known = leader.follower(slot);
+            if Property::StaysInIsr.applies(&subject) && follower.must_stay(known, now, lag_time) {
+                membership.must_stay.insert(slot);
+            }
+            if Property::NewLeaderKeepsIsr.applies(&subject)
+                && follower.keeps_up_since_election(known, now, lag_time)
+            {
+                membership.must_stay_since_election.insert(slot);
+            }
         }
     }
 
-    /// After an ISR check: checks `stays-in-isr`.
+    /// After an ISR check: checks `stays-in-isr` and `new-leader-keeps-isr`.
     #[inline(never)]
     fn check_removals(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
-        let (partition, leader) = (replica.partition(), replica.state());
+        let partition = replica.partition();
+        let staying = staying(replica.state());
+        let membership = &mut self.partitions[partition].membership;
+        let since_election = std::mem::take(&mut membership.must_stay_since_election);
+        let mut established = std::mem::take(&mut membership.must_stay);
+
+        // No established follower can time out in the leader's first lag time, so keeping one then proves nothing.
+        if clock_ms(out.now) - membership.since <= out.config.leader.lag.time_max {
+            established = established.without(staying);
+        }
+
+        for (property, members) in [
+            (Property::StaysInIsr, established),
+            (Property::NewLeaderKeepsIsr, since_election),
+        ] {
+            for slot in members.iter() {
+                let evaluation = if staying.contains(slot) {
+                    Evaluation::Held
+                } else {
+                    Evaluation::Violated(self.cause_of_removal(replica, slot, out))
+                };
+                self.record(partition, property, evaluation, out);
+            }
+        }
+    }
+
+    /// Returns why a leader has removed a follower that keeps up.
+    fn cause_of_removal(&self, replica: &Replica, slot: ReplicaSlot, out: &Reporter<'_>) -> Cause {
         let settings = &out.config.leader;
-        let staying = staying(leader);
         let may_have_old_rule = settings.rules.caught_up == CaughtUpRule::AtLogEnd
             || out.config.profile.custom.is_some();
-        for slot in std::mem::take(&mut self.partitions[partition].membership.must_stay).iter() {
-            // For a lag time, no fetch has started at the log end, and no other has counted. That is no guess, so
-            // the run need not be repeated with the fix.
-            let at_log_end = self.partitions[partition].membership.followers[slot].at_log_end;
-            let age = clock_ms(out.now) - at_log_end.max(leader.follower(slot).last_caught_up);
-            let evaluation = if staying.contains(slot) {
-                // Nobody can time out in the leader's first lag time, so a check in that time proves nothing.
-                if clock_ms(out.now) - self.partitions[partition].membership.since
-                    <= settings.lag.time_max
-                {
-                    continue;
-                }
-                Evaluation::Held
-            } else if may_have_old_rule && age > settings.lag.time_max {
-                Evaluation::Violated(Cause::MovingLogEnd)
-            } else {
-                Evaluation::Violated(Cause::Unknown)
-            };
-            self.record(partition, Property::StaysInIsr, evaluation, out);
+
+        // For a lag time, no fetch has started at the log end, and no other has counted. That is no guess, so
+        // the run need not be repeated with the fix.
+        let at_log_end = self.partitions[replica.partition()].membership.followers[slot].at_log_end;
+        let caught_up = at_log_end.max(replica.state().follower(slot).last_caught_up);
+        if may_have_old_rule && clock_ms(out.now) - caught_up > settings.lag.time_max {
+            Cause::MovingLogEnd
+        } else {
+            Cause::Unknown
         }
     }
 }

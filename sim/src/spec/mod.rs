@@ -177,12 +177,17 @@ impl ClusterSpec {
 
     /// Returns the facts that decide which properties apply to its runs.
     pub fn subject(&self) -> Subject<'_> {
+        let longest_run = self.duration + self.settling_limit();
         Subject {
             profile: &self.profile,
             has_reassignment: self
                 .faults
                 .iter()
                 .any(|it| it.effect.reassignment().is_some()),
+            has_retention: self
+                .topics
+                .iter()
+                .any(|topic| topic.retention_within(longest_run).is_some()),
             has_mirror: !self.lag.mirrors.is_empty(),
             has_share_group: !self.lag.share_groups.is_empty(),
             has_timestamps: self.topics.iter().any(|it| it.timestamps.is_some()),

@@ -48,7 +48,8 @@ impl Load {
             | FencedNotInIsr
             | IsrAndElrDisjoint
             | CurrentPartitionEpoch
-            | ReassignedInSync => true,
+            | ReassignedInSync
+            | ReassignedToTarget => true,
             Recovers => !distorts_isr,
             // A self-check is about the run as it was simulated.
             _ => property.is_self_check(),

@@ -79,7 +79,12 @@ pub(super) fn summarize(results: &mut Results) {
     }
 
     results.summary.splice(..0, lines);
-    results.secondary = &["high-watermark-advances", "g1-strict", "g2-at-removal"];
+    results.secondary = &[
+        "new-leader-keeps-isr",
+        "high-watermark-advances",
+        "g1-strict",
+        "g2-at-removal",
+    ];
 }
 
 /// Says which rules keep one of the ticket's promises; `None` if the searches have not decided that.

@@ -13,7 +13,7 @@ use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 use crate::text::or_unknown;
 
-const PROPERTIES: [PropertyDef<ShareLag>; 12] = [
+const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.rises.last_lag().is_some(),
@@ -110,6 +110,22 @@ const PROPERTIES: [PropertyDef<ShareLag>; 12] = [
         explain: |_, _, state| {
             let record = state.records.iter().position(lacks_lock).unwrap_or(0);
             format!("Record {record} is acquired again, but its lock has already expired.")
+        },
+    },
+    PropertyDef {
+        info: shared(Property::WithinDeliveryLimit),
+        premise: |_, state| state.records.iter().any(is_acquired),
+        holds: |model, state| {
+            state
+                .delivered_too_often(model.constants.deliveries)
+                .is_none()
+        },
+        explain: |model, _, state| {
+            let limit = model.constants.deliveries;
+            let record = state.delivered_too_often(limit).unwrap_or(0);
+            format!(
+                "Record {record} is delivered again, although it has reached the limit of {limit}."
+            )
         },
     },
     PropertyDef {

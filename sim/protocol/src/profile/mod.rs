@@ -121,6 +121,9 @@ pub struct Profile {
     /// The minimum is `min.insync.replicas` or the number of replicas, whichever is smaller
     /// (3.7 and later), for acks=all and for the high watermark.
     pub(crate) min_isr_capped_by_replicas: bool,
+    /// It promises that retention stops at the high watermark (KAFKA-5634, from 0.11.0.1 on). The simulated retention
+    /// of older versions stops there too.
+    pub(crate) retention_keeps_uncommitted: bool,
     /// A starting broker accepts no connection before it is unfenced (3.5 and later); earlier
     /// KRaft brokers serve as soon as they have caught up with the metadata.
     pub(crate) opens_ports_when_unfenced: bool,

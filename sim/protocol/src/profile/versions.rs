@@ -59,6 +59,7 @@ const OLDEST: Profile = Profile {
     timestamp_rules: None,
     high_watermark_frozen_below_min_isr: false,
     min_isr_capped_by_replicas: false,
+    retention_keeps_uncommitted: false,
     opens_ports_when_unfenced: false,
     retries_at_heartbeat_interval: false,
     sends_leader_hints: false,
@@ -112,6 +113,7 @@ impl Profile {
                 defects = profile.defects.without(&[Kafka1211]);
                 fetch_size_rule = FetchSizeRule::WholeBatches;
                 timestamp_rules = Some(TimestampRules::V0_11);
+                retention_keeps_uncommitted = true;
                 defaults.unclean_leader_election = false;
             }
             "kafka-1.0", "A leader recognises retries of an idempotent producer's last five batches (KAFKA-5494).", {

@@ -7,6 +7,7 @@
 
 pub mod lag;
 pub mod partition;
+pub(crate) mod reassignment;
 pub mod timestamps;
 
 pub use crate::property::{Checked, Property, PropertySet, Subject};
@@ -112,6 +113,20 @@ pub fn high_watermark_advances<const R: usize>(
         .union(leader.replicas())
         .without(ReplicaSet::only(leader.slot()));
     Some(leader.high_watermark() >= leader.log_end_offset() || followers.iter().any(holds_back))
+}
+
+/// Checks `append-needs-min-isr` for an append with acks=all (`Partition.appendRecordsToLeader`).
+///
+/// A proposed member does not count. From 3.7 on, the minimum is at most the number of replicas
+/// (`Partition.effectiveMinIsr`). This function shares no code with the leader's own test.
+#[inline(always)]
+pub(crate) fn has_min_isr<const R: usize>(
+    leader: &PartitionLeader<R>,
+    settings: &LeaderSettings<'_>,
+) -> bool {
+    let members = leader.isr().len();
+    members >= settings.min_insync_replicas as usize
+        || settings.min_isr_capped_by_replicas && members >= leader.replicas().len()
 }
 
 /// Whether the high watermark is at most the log end offsets of the leader and of `members`.

@@ -4,6 +4,7 @@
 //! for a reader that sends no request, and no peak falls between two samples.
 
 mod backlog;
+mod deliveries;
 mod excuses;
 mod extremes;
 mod mirror;
@@ -25,6 +26,7 @@ use crate::event::{Event, LagSample, Observer};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::formula::{Formula, ReaderKind};
 use crate::protocol::node::{Consumer, NodeEvent};
+use crate::protocol::share::{OffsetRange, SharePartition, ShareState};
 use crate::spec::ClusterSpec;
 use crate::summary::{Backlog, FormulaViolation};
 
@@ -237,6 +239,29 @@ impl Monitor {
             .extremes
             .set_reported(id.index, &record.reports, out.now);
         self.lags.touch_readers(partition);
+    }
+
+    /// Handles a share group's leader that has just loaded the `saved` state.
+    pub(crate) fn on_share_load(
+        &mut self,
+        id: ReaderPartition,
+        leader: &SharePartition,
+        saved: &ShareState,
+    ) {
+        self.lags.share_groups[id.reader].records[id.index].on_load(leader, saved);
+    }
+
+    /// Handles the records that a share group's leader sends to a member.
+    pub(crate) fn on_share_delivery(
+        &mut self,
+        id: ReaderPartition,
+        leader: &SharePartition,
+        records: OffsetRange,
+        out: &mut Reporter<'_>,
+    ) {
+        let record = &mut self.lags.share_groups[id.reader].records[id.index];
+        let mut judge = out.judge(&mut self.reported, record.partition);
+        record.on_delivery(leader, records, &mut judge);
     }
 
     /// Whether [`Self::measure_lags`] has work to do.

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::Judge;
+use super::deliveries::Deliveries;
 use super::excuses::Excuses;
 use super::reports::{Reports, Round};
 use super::unprocessed::Unprocessed;
@@ -16,7 +17,7 @@ use crate::protocol::controller::PartitionIndex;
 use crate::protocol::formula::{Formula, LagInputs};
 use crate::protocol::profile::Defect;
 use crate::protocol::share::{
-    RecordState, ShareOffset, SharePartition, ShareSettings, StateSummary,
+    OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState, StateSummary,
 };
 use crate::spec::ShareGroupSpec;
 use crate::view::View;
@@ -39,6 +40,7 @@ pub(crate) struct ShareRecord {
     settings: ShareSettings,
     excuses: Excuses,
     unprocessed: Unprocessed,
+    deliveries: Deliveries,
     writes_in_flight: u32,
     /// When the group coordinator last read the summary, and the true number of completed offsets then.
     summary_read: (SimTime, Offset),
@@ -99,6 +101,7 @@ impl ShareRecord {
             settings,
             excuses: Excuses::new(),
             unprocessed: Unprocessed::new(group),
+            deliveries: Deliveries::default(),
             writes_in_flight: 0,
             summary_read: Default::default(),
             setbacks: 0,
@@ -180,6 +183,23 @@ impl ShareRecord {
                 };
             }
         }
+    }
+
+    pub(super) fn on_load(&mut self, leader: &SharePartition, saved: &ShareState) {
+        self.deliveries = Deliveries::loaded(leader.start_offset(), saved.batches());
+    }
+
+    /// Checks `within-delivery-limit`.
+    pub(super) fn on_delivery(
+        &mut self,
+        leader: &SharePartition,
+        records: OffsetRange,
+        judge: &mut Judge<'_>,
+    ) {
+        self.deliveries.advance(leader.start_offset());
+        let count = self.deliveries.add(records, 1);
+        let holds = count <= self.settings.delivery_count_limit;
+        judge.record(WithinDeliveryLimit, holds.into());
     }
 
     pub(crate) fn sample<'a>(

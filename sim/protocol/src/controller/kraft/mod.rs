@@ -42,6 +42,7 @@ pub use topic::{TopicSetting, TopicSettings};
 
 use super::{BrokerId, PartitionIndex, TopicIndex};
 use crate::Offset;
+use crate::properties::reassignment::RequestedReplicas;
 use crate::property::{Checked, Property};
 
 /// The active controller and its metadata.
@@ -65,6 +66,7 @@ pub struct KraftController {
     records: Vec<MetadataRecord>,
     /// The results of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
     pub(super) completed: Vec<(PartitionIndex, bool)>,
+    pub(super) requested: RequestedReplicas,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -112,6 +114,7 @@ impl KraftController {
             next_offset: 1,
             records: Vec::new(),
             completed: Vec::new(),
+            requested: RequestedReplicas::default(),
         }
     }
 

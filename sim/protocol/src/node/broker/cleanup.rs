@@ -3,6 +3,7 @@
 use super::{Broker, BrokerTimer, Replica};
 use crate::Offset;
 use crate::node::{Context, LargestTimestamp, NodeEvent, ProduceBatch, clock_ms};
+use crate::property::{Checked, Property};
 use crate::time::{SimDuration, SimTime};
 use crate::timestamp::NO_TIMESTAMP;
 
@@ -37,6 +38,7 @@ impl Broker {
             if start > old {
                 self.activate_readers(index, cx);
                 self.replicas[index].log_start = start;
+                self.replicas[index].verify_retention(cx);
             }
         }
         self.schedule_cleanup(cx.now + cx.config.settings.log_retention_check_interval, cx);
@@ -44,6 +46,15 @@ impl Broker {
 }
 
 impl Replica {
+    /// Checks `retention-keeps-uncommitted` after retention has moved the log start offset (KAFKA-5634).
+    fn verify_retention(&self, cx: &mut Context<'_>) {
+        if self.state.is_leading() && cx.config.profile.retention_keeps_uncommitted {
+            let holds = self.log_start <= self.state.high_watermark();
+            let checked = Checked::of(Property::RetentionKeepsUncommitted, holds);
+            cx.report(self.partition, checked, |_| None);
+        }
+    }
+
     /// Moves a follower's log start offset to its leader's, but not past its own high watermark.
     #[inline]
     pub(super) fn follow_log_start(&mut self, start: Offset) {

@@ -95,6 +95,11 @@ impl Partition {
                 term: log.term,
                 high_watermark: end,
             }));
+        for records in &acquired {
+            cx.report(|monitor, out| {
+                monitor.on_share_delivery(self.id, &self.leader, records.range, out)
+            });
+        }
         self.trace("fetch", Some((member, (from, last))), cx);
         self.schedule_lock_check(cx.now);
         self.flush(cx);

@@ -326,6 +326,7 @@ impl Partition {
         self.leader
             .initialize(read, reset_offset)
             .expect("the persisted state is sound");
+        cx.report(|monitor, _| monitor.on_share_load(self.id, &self.leader, &self.persisted));
         if !self.has_started {
             self.first_offset = self.leader.start_offset();
         }

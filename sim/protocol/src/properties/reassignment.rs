@@ -1,0 +1,102 @@
+//! Checks `reassigned-to-target` (KIP-455).
+//!
+//! The expected replicas come from the operator's requests alone. The controller's lists of added and removed replicas
+//! only say when a reassignment has ended.
+
+use std::collections::BTreeMap;
+
+use crate::controller::kraft::{BrokerList, PartitionState};
+use crate::controller::{BrokerId, PartitionIndex};
+
+/// The unfinished requests for one partition. The lists are sorted, because a preferred election can reorder replicas.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Unfinished {
+    /// The replicas before the first request.
+    original: BrokerList,
+    target: BrokerList,
+    was_replaced: bool,
+}
+
+/// A reassignment that has completed or was cancelled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Ended {
+    pub partition: PartitionIndex,
+    pub has_target: bool,
+    /// One of its requests replaced another. This only serves to name a cause.
+    pub was_replaced: bool,
+}
+
+/// The reassignments that a controller has accepted. No rule reads them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct RequestedReplicas {
+    unfinished: BTreeMap<PartitionIndex, Unfinished>,
+    /// The results that the node has not reported yet. Empty between two handlers.
+    ended: Vec<Ended>,
+}
+
+impl RequestedReplicas {
+    /// Records an accepted request. `current` has the replicas from before it.
+    pub(crate) fn on_request(
+        &mut self,
+        partition: PartitionIndex,
+        current: &[BrokerId],
+        target: &[BrokerId],
+    ) {
+        let replaced = self.unfinished.remove(&partition);
+        let request = Unfinished {
+            was_replaced: replaced.is_some(),
+            original: replaced.map_or_else(|| sorted(current), |earlier| earlier.original),
+            target: sorted(target),
+        };
+        self.unfinished.insert(partition, request);
+    }
+
+    /// Records an accepted cancellation.
+    pub(crate) fn on_cancellation(&mut self, partition: PartitionIndex) {
+        if let Some(request) = self.unfinished.get_mut(&partition) {
+            request.target.clone_from(&request.original);
+        }
+    }
+
+    pub(crate) fn is_unfinished(&self, partition: PartitionIndex) -> bool {
+        self.unfinished.contains_key(&partition)
+    }
+
+    /// Judges the partition's reassignment, if it has ended in this state.
+    pub(crate) fn on_state(&mut self, partition: PartitionIndex, state: &PartitionState) {
+        // With ZooKeeper, a removed replica stays listed until it has also left the ISR.
+        let is_removing = state
+            .removing
+            .iter()
+            .any(|broker| state.replicas.contains(broker));
+        if is_removing || !state.adding.is_empty() {
+            return;
+        }
+
+        if let Some(request) = self.unfinished.remove(&partition) {
+            self.ended.push(Ended {
+                partition,
+                has_target: sorted(&state.replicas) == request.target,
+                was_replaced: request.was_replaced,
+            });
+        }
+    }
+
+    /// Returns the results since the last call.
+    pub(crate) fn take_ended(&mut self) -> Vec<Ended> {
+        std::mem::take(&mut self.ended)
+    }
+
+    /// Forgets the evidence for causes, which would multiply the states of a search.
+    pub(crate) fn normalise(&mut self) {
+        for request in self.unfinished.values_mut() {
+            request.was_replaced = false;
+        }
+    }
+}
+
+fn sorted(brokers: &[BrokerId]) -> BrokerList {
+    let mut list = BrokerList::from(brokers);
+    list.sort_unstable();
+    list
+}
