@@ -1,6 +1,6 @@
 //! Finds out whether a partition commits the valid records that are offered to it.
 //!
-//! Invalid records do not count: they are not appended, do not stay pending, and fail with errors that are not retriable.
+//! Invalid records do not count: they are not appended, do not stay pending, and fail with errors of their own.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::protocol::ProduceError;
 /// The records that a partition has not committed when a run ends.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Uncommitted {
-    /// For how long a healthy partition has had records without a commit, or has kept refusing them.
+    /// For how long a healthy partition has had records without a commit, or has kept refusing one producer.
     pub stall: SimDuration,
     /// Valid records wait, have failed or were lost uncommitted, and no commit has followed for longer than the threshold.
     /// A producer's own limits can cause that too.
@@ -33,7 +33,7 @@ pub(super) struct Commits {
     has_dropped: bool,
     /// The latest error of a valid batch. A retry may have succeeded.
     pub failed_at: SimTime,
-    /// By producer: the first and the last of a series of refusals that no commit interrupts.
+    /// By producer: the first and the last of its refusals since a leader last accepted one of its batches.
     refusals: BTreeMap<u32, (SimTime, SimTime)>,
 }
 
@@ -71,7 +71,17 @@ impl Commits {
         self.has_dropped |= fate == Fate::Dropped;
     }
 
+    /// Records that a leader appended or acknowledged a batch. That ends the refusals of its producer only.
+    #[inline(always)]
+    pub(super) fn on_accepted(&mut self, producer: u32) {
+        if !self.refusals.is_empty() {
+            self.refusals.remove(&producer);
+        }
+    }
+
     /// Records the error of a batch. The partition has been healthy since `ready_at`.
+    ///
+    /// The error need not be retriable: a producer must also get past a gap in its sequence numbers (KIP-360).
     pub(super) fn on_error(
         &mut self,
         producer: u32,
@@ -79,17 +89,19 @@ impl Commits {
         now: SimTime,
         ready_at: SimTime,
     ) {
-        if !error.is_retriable() {
+        if error.means_invalid_record() {
             return;
         }
         self.failed_at = now;
+
+        // A producer's own timeouts can cause these two, even for a batch that the leader has stored.
         let is_response = !matches!(
             error,
             ProduceError::RequestTimedOut | ProduceError::NetworkException
         );
         if is_response {
             let (first, last) = self.refusals.entry(producer).or_insert((now, now));
-            if *first < self.committed_at.max(ready_at) {
+            if *first < ready_at {
                 *first = now;
             }
             *last = now;
@@ -107,17 +119,15 @@ impl Commits {
         threshold: SimDuration,
     ) -> Uncommitted {
         let stalled_at = has_uncommitted.then_some(self.backlog_since);
-        let periods = self
-            .refusals
-            .values()
-            .copied()
-            .chain(stalled_at.map(|at| (at, end)));
-        let stalls = periods.map(|(from, until)| until - from.max(self.committed_at).max(ready_at));
+        let stalled_for = stalled_at.map(|at| end - at.max(self.committed_at).max(ready_at));
+        let refusals = self.refusals.values();
+        let refused_for = refusals.map(|&(first, last)| last - first.max(ready_at));
+
         let is_late = |since: SimTime| end - since.max(self.committed_at) > threshold;
         let dropped_at = self.has_dropped.then_some(self.committed_at);
         let waits = [pending_since, self.appended_at, stalled_at, dropped_at];
         Uncommitted {
-            stall: stalls.max().unwrap_or_default(),
+            stall: refused_for.chain(stalled_for).max().unwrap_or_default(),
             is_waiting: waits.into_iter().flatten().any(is_late),
         }
     }

@@ -161,7 +161,10 @@ impl HistoryChecker {
                 self.fail_attempt(batch, is_uncertain, error);
                 self.complete(&batch, Outcome::Failed, Fate::of_failure(error));
             }
-            RecordEvent::Discarded { batch, error } => self.discard(batch, Fate::of_failure(error)),
+            RecordEvent::Discarded { batch, error } => {
+                self.record_error(batch.stream, error);
+                self.discard(batch, Fate::of_failure(error));
+            }
             RecordEvent::Read {
                 consumer,
                 partition,
@@ -252,12 +255,17 @@ impl HistoryChecker {
     }
 
     #[cold]
-    fn fail_attempt(&mut self, batch: Batch, is_uncertain: bool, error: Option<ProduceError>) {
+    fn record_error(&mut self, stream: Stream, error: Option<ProduceError>) {
         if let Some(error) = error {
-            let ready_at = self.recovery.ready_at(batch.stream.partition);
-            let commits = &mut self.partitions[batch.stream.partition].commits;
-            commits.on_error(batch.stream.producer, error, self.now, ready_at);
+            let ready_at = self.recovery.ready_at(stream.partition);
+            let commits = &mut self.partitions[stream.partition].commits;
+            commits.on_error(stream.producer, error, self.now, ready_at);
         }
+    }
+
+    #[cold]
+    fn fail_attempt(&mut self, batch: Batch, is_uncertain: bool, error: Option<ProduceError>) {
+        self.record_error(batch.stream, error);
         if is_uncertain {
             self.stream(batch.stream).mark_uncertain(batch);
         }
@@ -294,8 +302,12 @@ impl HistoryChecker {
         let (now, limit) = (self.now, self.config.outage_threshold + linger);
         if outcome == Outcome::Failed {
             self.partitions[partition].commits.on_failure(fate);
-        } else if !self.config.observes_commits && acks != Acks::None {
-            self.partitions[partition].commits.on_commit(now, false);
+        } else if acks != Acks::None {
+            let commits = &mut self.partitions[partition].commits;
+            commits.on_accepted(batch.stream.producer);
+            if !self.config.observes_commits {
+                commits.on_commit(now, false);
+            }
         }
         let mut progress_at = SimTime::ZERO;
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
@@ -415,6 +427,7 @@ impl HistoryChecker {
             add_burst(&mut history.duplicates, now, duplicated);
         }
         history.written.add(span, acks);
+        history.commits.on_accepted(batch.stream.producer);
         if self.config.observes_commits {
             let has_uncommitted = history.replicas.has_uncommitted();
             history.commits.on_append(now, has_uncommitted);

@@ -2,7 +2,7 @@
 //!
 //! A partition is unhealthy if it is under-replicated or has no running leader. The quiet time is
 //! the time without faults after which every partition must be healthy, and every reassignment complete.
-//! A healthy partition must then commit the valid records that are offered.
+//! A healthy partition must then commit the valid records of every producer.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -33,7 +33,8 @@ pub enum Recovery {
     AwaitingCommit,
     /// Every partition recovered.
     Held,
-    /// A partition stayed unhealthy, in a reassignment or without commits for the whole quiet time after the last fault.
+    /// A partition stayed unhealthy, in a reassignment or without commits, or refused a producer, for the whole
+    /// quiet time after the last fault.
     Violated,
 }
 

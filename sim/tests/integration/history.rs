@@ -771,6 +771,43 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
 }
 
 #[test]
+fn only_its_own_write_ends_the_refusals_of_a_producer() {
+    // Producer 0 is refused at 10 s and at `last_ms`. The quiet time is 60 s. `writer` commits a record after each refusal.
+    let recovery = |error, last_ms, writer| {
+        let (mut script, term) = Script::new();
+        script.event(Evidence::DisturbanceBegan);
+        script.event(Evidence::DisturbanceEnded);
+
+        for (offset, refused_ms) in [(0, 10_000), (1, last_ms)] {
+            script.now = at_ms(refused_ms);
+            let batch = script.send(0);
+            script.event(RecordEvent::Failed {
+                batch,
+                is_uncertain: false,
+                error: Some(error),
+                age_ns: 0,
+            });
+            script.write(writer, term, offset, &[1, 2, 3]);
+            script.set_high_watermark(1, offset + 1);
+        }
+        script.recovery()
+    };
+
+    for error in [
+        ProduceError::OutOfOrderSequenceNumber,
+        ProduceError::NotEnoughReplicas,
+    ] {
+        assert_eq!(recovery(error, 70_000, 1), Recovery::Violated);
+        assert_eq!(recovery(error, 69_999, 1), Recovery::Held);
+        assert_eq!(recovery(error, 70_000, 0), Recovery::Held);
+    }
+    assert_eq!(
+        recovery(ProduceError::MessageTooLarge, 70_000, 1),
+        Recovery::Held
+    );
+}
+
+#[test]
 fn a_high_watermark_over_committed_records_shows_no_recovery() {
     // Broker 1 commits offset 0, and never offset 1. At 90 s, the high watermark of `broker` rises from 0 to 1.
     let recovery = |broker| {
