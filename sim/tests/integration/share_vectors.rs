@@ -310,18 +310,36 @@ fn assert_equal(outcome: Outcome, mut expected: Outcome, context: &str) {
     assert_eq!(outcome.normalized(), expected.normalized(), "{context}");
 }
 
+/// Whether Kafka failed to acquire a record that still had a lock. isrlab does not simulate that bug.
+fn throws_for_stale_lock(op: &Op) -> bool {
+    op.op == "acquire" && op.expect.result == "IllegalArgumentException"
+}
+
 /// Returns the numbers of files, sequences and operations that it has compared.
 fn run_folder(folder: &Path) -> (usize, usize, usize) {
-    let (mut sequences, mut ops) = (0, 0);
+    let mut sequences = 0;
+    let mut ops = 0;
+    let mut cut_short = 0;
+
     let files = vectors::for_each(folder, |_, sequence: Sequence| {
         let mut group = Group::new(&sequence);
         for (index, op) in sequence.ops.iter().enumerate() {
             let context = format!("{}, op {index} ({})", sequence.name, op.op);
+            // Kafka has applied a part of this operation, so all later states differ too.
+            if throws_for_stale_lock(op) {
+                eprintln!("{context}: Kafka threw {}", op.expect.result);
+                cut_short += 1;
+                break;
+            }
             assert_equal(group.step(op), op.expect.clone(), &context);
+            ops += 1;
         }
         sequences += 1;
-        ops += sequence.ops.len();
     });
+
+    eprintln!(
+        "{cut_short} of {sequences} sequences compared only up to an exception that is not simulated"
+    );
     (files, sequences, ops)
 }
 
