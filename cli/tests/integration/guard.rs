@@ -124,6 +124,45 @@ fn every_scenario_has_its_stored_results() {
     assert_data_eq!(table, file!["../guard.csv"].raw());
 }
 
+/// Returns the source of the tests that read cases. The guard itself does not count.
+fn source_of_tests() -> String {
+    let folders = ["cli/tests/integration", "scenarios/tests/integration"];
+    let mut source = String::new();
+    for path in folders
+        .iter()
+        .flat_map(|folder| files(&root().join(folder)))
+    {
+        if path.extension() == Some("rs".as_ref()) && !path.ends_with("guard.rs") {
+            source += &std::fs::read_to_string(path).unwrap();
+        }
+    }
+    source
+}
+
+/// Overwriting `guard.csv` can store a regression, so a case must also state its right result.
+#[test]
+fn every_case_has_an_expectation_or_a_test_that_names_it() {
+    let source = source_of_tests();
+    let is_named = |name: &str| {
+        let is_file = |before| source.contains(&format!("{before}{name}.toml"));
+        source.contains(&format!("\"{name}\"")) || ['"', ' ', '/'].into_iter().any(is_file)
+    };
+
+    let mut unchecked = Vec::new();
+    for path in scenarios(cases::FOLDER) {
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        let scenario = Scenario::from_path(&path, false);
+        let has_expectation = scenario.is_ok_and(|scenario| !scenario.expectations().is_empty());
+
+        // In a case that may fail, a violated expectation only changes the table.
+        let checks_itself = has_expectation && must_pass(&path);
+        if !checks_itself && !is_named(name) {
+            unchecked.push(name.to_owned());
+        }
+    }
+    assert!(unchecked.is_empty(), "only the guard checks {unchecked:?}");
+}
+
 #[test]
 #[ignore = "slow: .ci/full searches"]
 fn every_case_can_be_traced() {
@@ -142,7 +181,7 @@ fn every_case_can_be_traced() {
     }
 }
 
-/// A digest of the time and the number of each event.
+/// A digest of the time and the content of each event, as JSON.
 struct EventDigest(Sha256);
 
 impl Observer for EventDigest {
@@ -151,10 +190,8 @@ impl Observer for EventDigest {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let &Event::Scheduled { number } = event {
-            self.0
-                .update([at.as_nanos(), number].map(u64::to_le_bytes).concat());
-        }
+        self.0.update(at.as_nanos().to_le_bytes());
+        self.0.update(serde_json::to_vec(event).unwrap());
     }
 }
 

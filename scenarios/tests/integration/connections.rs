@@ -166,12 +166,14 @@ fn a_leader_that_times_out_first_appends_more_duplicates() {
 fn the_seed_decides_when_an_outage_begins_to_block_send() {
     let failed = |case, keys| range(case, keys, |it| it.history.records.failed);
     let case = "outage-blocks-send";
-    let (min, max) = failed(case, "");
-    assert!(min < 250 && (250..=360).contains(&max), "{min} to {max}");
+    // Records fail from the rebootstrap on. It can come at any time of the outage of about 34 s, or not at all.
+    assert_eq!(failed(case, ""), (0, 336));
     assert_eq!(failed(case, "producer.app.client.version=3.9"), (0, 0));
     assert_eq!(failed(case, "producer.app.max.block.ms=60s"), (0, 0));
-    let (_, max) = failed("real-outage-blocks-send", "broker.1.startup.time=7500ms");
-    assert!((125..=145).contains(&max), "{max}");
+
+    // On Kafka 4.4.0, 135 records failed. `docs/findings/validation.md` lists this difference.
+    let slow_start = "broker.1.startup.time=7500ms";
+    assert_eq!(failed("real-outage-blocks-send", slow_start), (0, 141));
 }
 
 #[test]
