@@ -159,6 +159,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
             Err(error) => output::note(&format!("note: the simulation failed: {error}")),
         }
         real.simulated = trigger.violation;
+        real.late_faults = run.recording.late_faults();
     }
     let figures = Vec::from_iter(worst.and_then(|run| figure::observed(&run.logs)));
     folder.add(REPORT_FILE)?;

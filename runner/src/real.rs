@@ -39,6 +39,8 @@ pub struct Reproduction {
     pub outcomes: Vec<Outcome>,
     /// The number of the first run with the worst outcome, from 1.
     pub compared_run: u64,
+    /// A sentence for each fault of that run that ended over a second later than planned.
+    pub late_faults: Vec<String>,
     /// That run beside its prediction; empty if the simulations did not finish.
     pub comparison: Vec<Row>,
     /// The most serious violation of a guarantee in the simulation.

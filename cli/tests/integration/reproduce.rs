@@ -5,6 +5,7 @@ use isrlab_runner::{
     CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, Statistic, run,
 };
 use isrlab_sim::event::{Cause, NoObserver};
+use isrlab_validation::recording::Recording;
 
 use crate::common::{Got, Lab, unwrapped};
 
@@ -45,6 +46,24 @@ fn bad_input_and_missing_programs_give_no_verdict() {
     }
 }
 
+/// Returns a run whose controller was to be down from 5 s to 13 s. It still replayed its log at 20.3 s.
+fn late_controller() -> Recording {
+    let json = include_str!(
+        "../../../kafka/validation/recordings/misses/broker-and-controller-4.4.0.json"
+    );
+    serde_json::from_str(json).unwrap()
+}
+
+#[test]
+fn a_fault_may_end_one_second_late() {
+    // The process started at 9,931 ms, and had needed 3,071 ms before the run.
+    let mut recording = late_controller();
+    for (delay_ms, count) in [(1_000, 0), (1_001, 1)] {
+        recording.actions[2].inactive_until_ms = Some(9_931 + 3_071 + delay_ms);
+        assert_eq!(recording.late_faults().len(), count);
+    }
+}
+
 #[test]
 fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let scenario = isrlab_scenarios::Scenario::from_library("forgotten-proposal");
@@ -58,6 +77,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let real = Reproduction {
         outcomes: vec![Outcome::Passed, Outcome::Failed, Outcome::Incomplete],
         compared_run: 2,
+        late_faults: late_controller().late_faults(),
         comparison: vec![Row {
             name: "election_first_ms after 7 s".into(),
             real: "198".into(),
@@ -92,6 +112,10 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     ] {
         assert!(text.contains(part) && !text.contains("unknown"), "{text}");
     }
+
+    let (before_rows, _) = text.split_once("first election, from").unwrap();
+    let late = "the controller was due back at 13.0 s, but was still down 7.3 s later";
+    assert!(before_rows.contains(late), "{text}");
 }
 
 #[test]

@@ -125,6 +125,7 @@ impl Driver<'_, '_> {
             at_ms: self.now() as i64,
             action,
             target: self.cluster.plan.node_name(id),
+            inactive_until_ms: None,
         });
         self.cluster.act(action, id)
     }

@@ -10,7 +10,7 @@ use crate::Plan;
 
 const CONTROLLER_LOGGERS: &str = "(org.apache.kafka.controller.";
 /// `QuorumController` logs this when it becomes the leader of the metadata log.
-const BECOMES_ACTIVE: &str = "Becoming the active controller";
+pub(crate) const BECOMES_ACTIVE: &str = "Becoming the active controller";
 /// After these lines it only replays records: those of other voters, or all earlier ones.
 const BECOMES_STANDBY: [&str; 2] = ["Renouncing the leadership", "Creating new QuorumController"];
 

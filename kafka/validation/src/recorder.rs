@@ -9,8 +9,8 @@ use itertools::Itertools;
 use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
-use crate::metadata::controller_log;
-use crate::recording::{Observed, RecordedEvent, Recording, Setup};
+use crate::metadata::{BECOMES_ACTIVE, controller_log};
+use crate::recording::{Action, Observed, RecordedAction, RecordedEvent, Recording, Setup};
 use crate::{Plan, disturbance};
 
 /// `texts` has each node and its log, in the order of the files of `logs`.
@@ -24,7 +24,8 @@ pub(crate) fn recording(
     client_log: &str,
 ) -> Recording {
     let mut events = partition_events(plan, run, logs);
-    events.extend(broker_events(run, &controller_log(texts)));
+    let controller_log = controller_log(texts);
+    events.extend(broker_events(run, &controller_log));
     events.sort_by_key(|(at_ms, _)| *at_ms);
     let responses = run.clients.events("admin");
     let responses =
@@ -37,6 +38,18 @@ pub(crate) fn recording(
     let mut log =
         Vec::from_iter(places.map(|(_, file, line)| files[file][line as usize - 1].to_owned()));
     log.dedup();
+
+    let mut actions = applied.actions.clone();
+    if let Some(id) = plan.dedicated_controller()
+        && !plan.has_zookeeper()
+    {
+        let activations =
+            lines(run, &controller_log).filter(|(_, line)| line.contains(BECOMES_ACTIVE));
+        let active_ms = Vec::from_iter(activations.map(|(at_ms, _)| at_ms));
+        let end_ms = plan.spec.duration.as_millis() as i64;
+        measure_starts(&mut actions, &plan.node_name(id), &active_ms, end_ms);
+    }
+
     Recording {
         name: plan.name.clone(),
         kafka: kafka.to_owned(),
@@ -45,7 +58,7 @@ pub(crate) fn recording(
             warm_up_ms: 0,
             startup: Some(applied.startup),
         },
-        actions: applied.actions.clone(),
+        actions,
         disturbances: disturbance::find(plan, findings, applied, &responses, &events),
         observed: Observed {
             events: Some(events),
@@ -53,6 +66,24 @@ pub(crate) fn recording(
             unrecorded: Vec::new(),
         },
         log,
+    }
+}
+
+/// Sets [`RecordedAction::inactive_until_ms`] for each start of `controller`. It became active at the times in `active_ms`.
+fn measure_starts(
+    actions: &mut [RecordedAction],
+    controller: &str,
+    active_ms: &[i64],
+    end_ms: i64,
+) {
+    let own = actions.iter_mut().filter(|step| step.target == controller);
+    let mut next_ms = end_ms;
+    for step in own.rev() {
+        if step.action == Action::Start {
+            let later = active_ms.iter().copied().filter(|&ms| ms >= step.at_ms);
+            step.inactive_until_ms = Some(later.fold(next_ms, i64::min));
+        }
+        next_ms = step.at_ms;
     }
 }
 
@@ -181,5 +212,32 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
         copies_duplicated: (copies - distinct) as u64,
         copies_with_timestamp: unchanged as u64,
         rejections: rejections.collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_lasts_until_the_activation_the_next_fault_or_the_end() {
+        let steps = [
+            (10, Action::Start, "controller"),
+            (12, Action::Start, "broker 1"),
+            (20, Action::Kill, "controller"),
+            (30, Action::Start, "controller"),
+            (40, Action::Kill, "controller"),
+            (50, Action::Start, "controller"),
+        ];
+        let mut actions = steps.map(|(at_ms, action, target)| RecordedAction {
+            at_ms,
+            action,
+            target: target.to_owned(),
+            inactive_until_ms: None,
+        });
+
+        measure_starts(&mut actions, "controller", &[35], 60);
+        let ends = actions.map(|step| step.inactive_until_ms);
+        assert_eq!(ends, [Some(20), None, None, Some(35), None, Some(60)]);
     }
 }

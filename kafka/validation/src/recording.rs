@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+/// A fault may end this much later than planned. The comparison of times has the same margin.
+const END_DELAY_MAX_MS: i64 = 1_000;
+
 /// One run of a scenario on a real cluster.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -28,6 +31,27 @@ impl Recording {
     /// Returns the content of its file.
     pub fn to_json(&self) -> String {
         format!("{:#}\n", serde_json::json!(self))
+    }
+
+    /// Returns a sentence for each fault that ended over a second later than planned.
+    ///
+    /// Only the crash of a controller ends with a step of Kafka. The harness ends the other faults itself,
+    /// and its delays are [`disturbances`](Self::disturbances).
+    pub fn late_faults(&self) -> Vec<String> {
+        let startup_ms = self.setup.startup.unwrap_or_default().controller_ms as i64;
+        let seconds = |ms: i64| ms as f64 / 1e3;
+
+        let late = self.actions.iter().filter_map(|start| {
+            let planned_ms = start.at_ms + startup_ms;
+            let delay_ms = start.inactive_until_ms? - planned_ms;
+            (delay_ms > END_DELAY_MAX_MS).then(|| {
+                format!(
+                    "A fault ended late: the controller was due back at {:.1} s, but was still down {:.1} s later.",
+                    seconds(planned_ms), seconds(delay_ms)
+                )
+            })
+        });
+        late.collect()
     }
 }
 
@@ -147,6 +171,10 @@ pub struct RecordedAction {
     pub action: Action,
     /// `controller`, `mirror`, or `broker` and an id.
     pub target: String,
+    /// For the start of a dedicated KRaft controller: when it became active, unless its next fault or the end
+    /// of the scenario came first. Older recordings lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inactive_until_ms: Option<i64>,
 }
 
 impl RecordedAction {

@@ -60,6 +60,7 @@ impl Case<'_> {
             at_ms: at * 1_000,
             action: Action::LoseDisk,
             target: format!("broker {broker}"),
+            inactive_until_ms: None,
         });
         let final_log = |keys: &[Key]| FinalLog {
             records: (0..).zip(keys.iter().copied()).collect(),

@@ -59,6 +59,7 @@ pub fn reproduction(
     if real.outcomes.len() > 1 {
         remarks.push(frequency(results, real));
     }
+    remarks.extend(real.late_faults.iter().cloned());
     remarks.extend(real.simulated.map(|it| simulated(results, real, it)));
     let length = human::length(plan.scenario.duration());
     let seed = plan.seeds.first;
