@@ -36,10 +36,14 @@ pub(crate) enum Fault {
     Reassignment,
     MinIsrChange,
     DiskLoss,
+    ProposalTimeout,
 }
 
+/// The faults from this index on happen only if their own option asks for them.
+const FIRST_OPT_IN: usize = Fault::DiskLoss as usize;
+
 /// The option and the noun of each [`Fault`].
-const FAULTS: [(&str, &str); 8] = [
+const FAULTS: [(&str, &str); 9] = [
     ("fencings", "fencing"),
     ("crashes", "crash"),
     ("shutdowns", "shutdown"),
@@ -48,6 +52,7 @@ const FAULTS: [(&str, &str); 8] = [
     ("reassignments", "reassignment"),
     ("min-isr-changes", "min.insync.replicas change"),
     ("disk-losses", "disk loss"),
+    ("proposal-timeouts", "proposal timeout"),
 ];
 
 /// What may still happen in a run.
@@ -75,7 +80,7 @@ impl Budget {
         let names_a_kind = FAULTS.iter().any(|(name, _)| values.is_given(name));
         let total = count("faults")?.or((!names_a_kind).then_some(DEFAULT_FAULTS));
         let mut by_kind = [total.unwrap_or(0); FAULTS.len()];
-        by_kind[Fault::DiskLoss as usize] = 0;
+        by_kind[FIRST_OPT_IN..].fill(0);
         for (limit, (name, _)) in by_kind.iter_mut().zip(FAULTS) {
             *limit = count(name)?.unwrap_or(*limit).min(total.unwrap_or(u8::MAX));
         }
@@ -109,7 +114,7 @@ impl Budget {
             .into_iter()
             .enumerate()
             .filter_map(|(index, (option, noun))| {
-                let is_included = self.is_shared() && index != Fault::DiskLoss as usize;
+                let is_included = self.is_shared() && index < FIRST_OPT_IN;
                 let limit = self.by_kind[index];
                 (limit != if is_included { self.faults } else { 0 })
                     .then_some((option, noun, limit))
@@ -176,6 +181,11 @@ impl Bounds {
         let is_redundant =
             |&it: &Defect| profile.defects.contains(it) == switched.defects.contains(it);
         let budget = Budget::new(values)?;
+        if budget.allows(Fault::ProposalTimeout) && budget.delays == Some(0) {
+            return Err(CheckError::Invalid(
+                "--proposal-timeouts: only a late request or response can time out; add --delays N or --every-order".to_owned(),
+            ));
+        }
         Ok(Bounds {
             redundant: defects
                 .iter()

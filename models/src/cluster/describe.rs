@@ -79,6 +79,7 @@ impl Describe for Cluster {
                 "lose-disk" => budget.allows(Fault::DiskLoss),
                 "shut-down" => budget.allows(Fault::Shutdown),
                 "lag-timeout" => budget.allows(Fault::LagTimeout),
+                "proposal-timeout" => budget.allows(Fault::ProposalTimeout),
                 "elect" => budget.allows(Fault::Election),
                 "reassign" => budget.allows(Fault::Reassignment),
                 "min-isr" => budget.allows(Fault::MinIsrChange),

@@ -38,7 +38,8 @@ use bounds::Bounds;
 use model::Cluster;
 use survey::{SEARCHES, Search};
 
-const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, request timeouts, \
+const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, \
+    request timeouts (but see --proposal-timeouts), \
     periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
     fetches that outlive their process.";
 
@@ -109,7 +110,7 @@ pub(crate) static CHECK: Check = Check {
         ),
         Parameter::optional(
             "faults",
-            "Faults in all (0 to 9), and the default of each kind below except disk losses [default: 2, unless a kind is given]",
+            "Faults in all (0 to 9), and the default of each kind below except disk losses and proposal timeouts [default: 2, unless a kind is given]",
         ),
         Parameter::optional("fencings", "Sessions that expire while their broker runs"),
         Parameter::optional("crashes", "Crashes that keep the log"),
@@ -118,6 +119,10 @@ pub(crate) static CHECK: Check = Check {
         Parameter::optional(
             "lag-timeouts",
             "Times that replica.lag.time.max.ms runs out for a follower",
+        ),
+        Parameter::optional(
+            "proposal-timeouts",
+            "AlterPartition requests that time out and are sent again; needs delays",
         ),
         Parameter::optional("elections", "Times that an operator moves the leadership"),
         Parameter::optional("reassignments", "Reassignments that start or are cancelled"),

@@ -185,6 +185,9 @@ impl Cluster {
                 follower: BrokerId(slot as u16),
             }));
         }
+        if broker.awaits_alter_response() {
+            steps.push(Step::ProposalTimeout(id));
+        }
         match nodes.controller().session_owner(id) {
             Some(owner) if owner == u32::from(broker.incarnation().0) => {
                 steps.push(Step::Fence(id))

@@ -341,6 +341,7 @@ fn handle(broker: &mut Broker, input: &Input, cx: &mut Context<'_>) {
         Input::Step(Step::ShutDown(_)) => _ = broker.shut_down(None, cx),
         Input::Step(Step::Start(_)) => broker.start(cx),
         Input::Step(Step::LagTimeout { follower, .. }) => _ = broker.time_out(follower, cx),
+        Input::Step(Step::ProposalTimeout(_)) => broker.repeat_alter_request(cx),
         Input::Step(Step::Timer(_, timer)) => {
             // These two compare the clock with a deadline. They store no time but a request's timeout.
             match timer {

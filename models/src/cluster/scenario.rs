@@ -87,7 +87,7 @@ impl Timeline {
                     timeline.hold(&envelope, hold_offset);
                 }
             }
-            timeline.take(action.step);
+            timeline.take(model, action.step);
         }
         timeline.now_ms += TICK_MS;
         timeline.end(|_| true);
@@ -136,7 +136,7 @@ impl Timeline {
         fault.at.0 += SimDuration::from_millis(offset);
     }
 
-    fn take(&mut self, step: Step) {
+    fn take(&mut self, model: &Cluster, step: Step) {
         use FaultKind::*;
         self.end(|it| it == step);
         let node = step.node();
@@ -166,6 +166,10 @@ impl Timeline {
                 self.add(MinIsrChange, None, None).min_insync_replicas = Some(value.into())
             }
             Step::Timer(_, BrokerTimer::Heartbeat(_)) => _ = self.add(Heartbeat, node, None),
+            Step::ProposalTimeout(_) => {
+                let settings = &model.handlers.config.settings;
+                self.now_ms += settings.controller_socket_timeout.as_millis();
+            }
             Step::Timer(..) => self.now_ms += 2 * FETCH_WAIT_MS,
             Step::Deliver(_) | Step::Start(_) => {}
         }

@@ -5,7 +5,7 @@ use std::fmt;
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
-use isrlab_sim::protocol::node::{Body, ConnectionId};
+use isrlab_sim::protocol::node::{Body, ConnectionId, Generation};
 use itertools::Itertools;
 
 use super::bounds::{BROKERS_MAX, Fault};
@@ -16,7 +16,8 @@ pub(crate) const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as
 /// The requests that share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Channel {
-    AlterPartition,
+    /// Each timeout opens a new connection, so a repeated request can overtake the first.
+    AlterPartition(Generation),
     Metadata,
     /// Fetches and offset queries to this leader.
     Fetch(BrokerId),
@@ -52,8 +53,9 @@ impl Lane {
                     ..Lane::fetch(follower_of(link), broker)
                 };
             }
-            Body::AlterPartition { .. } | Body::AlterPartitionResponse { .. } => {
-                Channel::AlterPartition
+            Body::AlterPartition { connection, .. }
+            | Body::AlterPartitionResponse { connection, .. } => {
+                Channel::AlterPartition(*connection)
             }
             Body::FetchMetadata(_) | Body::MetadataUpdate(_) => Channel::Metadata,
             _ => Channel::Session,
@@ -94,8 +96,8 @@ impl Lane {
     /// Returns the kind of its messages, such as `fetch-response`.
     pub(crate) fn kind(self) -> &'static str {
         match self.channel {
-            Channel::AlterPartition if self.is_request => "alter-partition",
-            Channel::AlterPartition => "alter-partition-response",
+            Channel::AlterPartition(_) if self.is_request => "alter-partition",
+            Channel::AlterPartition(_) => "alter-partition-response",
             Channel::Metadata if self.is_request => "metadata-fetch",
             Channel::Metadata => "metadata",
             Channel::Fetch(_) if self.is_request => "fetch",
@@ -140,6 +142,8 @@ pub(crate) enum Step {
         leader: BrokerId,
         follower: BrokerId,
     },
+    /// An AlterPartition request gets no response within `controller.socket.timeout.ms`.
+    ProposalTimeout(BrokerId),
     Elect(BrokerId),
     Reassign(ReplicaSet),
     Cancel,
@@ -160,6 +164,7 @@ impl Step {
             Step::LoseDisk(_) => Fault::DiskLoss,
             Step::ShutDown(_) => Fault::Shutdown,
             Step::LagTimeout { .. } => Fault::LagTimeout,
+            Step::ProposalTimeout(_) => Fault::ProposalTimeout,
             Step::Elect(_) => Fault::Election,
             Step::Reassign(_) | Step::Cancel => Fault::Reassignment,
             Step::MinIsr(_) => Fault::MinIsrChange,
@@ -175,6 +180,7 @@ impl Step {
             | Step::LoseDisk(id)
             | Step::ShutDown(id)
             | Step::LagTimeout { leader: id, .. }
+            | Step::ProposalTimeout(id)
             | Step::Timer(id, _)
             | Step::Start(id) => Some(id),
             Step::Deliver(lane) => lane.ends()[1],
@@ -208,7 +214,13 @@ impl fmt::Display for Step {
                 .iter()
                 .map(|&id| format!("-{}", number(id)))
                 .format("")
-        )
+        )?;
+        if let Step::Deliver(lane) = self
+            && let Channel::AlterPartition(Generation(timeouts @ 1..)) = lane.channel
+        {
+            write!(f, "-after-timeout-{timeouts}")?;
+        }
+        Ok(())
     }
 }
 

@@ -131,6 +131,9 @@ fn cause(from: &State, step: Step) -> String {
         Step::LoseDisk(_) => format!("{node} crashes and loses its disk"),
         Step::ShutDown(_) => format!("{node} begins a controlled shutdown"),
         Step::Start(_) => format!("{node} starts"),
+        Step::ProposalTimeout(_) => {
+            format!("{node} gets no response to its ISR proposal in time, and sends it again")
+        }
         Step::LagTimeout { follower, .. } => {
             format!(
                 "{node} finds that {} has been behind for replica.lag.time.max.ms",

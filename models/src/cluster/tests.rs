@@ -68,7 +68,7 @@ proptest! {
         profile in prop_oneof![Just(latest()), select(Profile::all().collect_vec())],
         walk in prop::collection::vec(any::<(Index, Index, u8)>(), 80),
     ) {
-        let normal = model(profile, "--brokers 3 --records 3 --faults 7 --disk-losses 1 --every-order");
+        let normal = model(profile, "--brokers 3 --records 3 --faults 7 --disk-losses 1 --proposal-timeouts 2 --every-order");
         let mut plain = normal.clone();
         plain.handlers.normalises = false;
         let mut states = [&normal, &plain].map(Cluster::initial_state);

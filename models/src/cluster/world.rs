@@ -293,7 +293,7 @@ impl Run<'_> {
     /// Drops the messages of a process that has ended. Its ISR proposal can still arrive.
     fn close_connections(&mut self, id: BrokerId) {
         self.state.in_flight.retain(|Envelope { lane, .. }| {
-            (lane.channel == Channel::AlterPartition && lane.is_request)
+            (matches!(lane.channel, Channel::AlterPartition(_)) && lane.is_request)
                 || !lane.ends().contains(&Some(id))
         });
         let closed = Shared::new(message(Body::Closed));
