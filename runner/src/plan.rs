@@ -84,7 +84,7 @@ pub struct Cell {
     /// Applies to the checks of each run.
     pub(crate) gate: Gate,
     /// The fuzzer has drawn it. A known bug is then a finding even if it only puts records at risk.
-    pub(crate) is_search: bool,
+    pub(crate) is_fuzzed: bool,
 }
 
 impl Cell {
@@ -96,7 +96,7 @@ impl Cell {
         let spec = scenario.cluster_spec(profile)?;
         Ok(Cell {
             number,
-            is_search: false,
+            is_fuzzed: false,
             layout: Arc::new(Layout::of(&spec)),
             gate: Gate::default().with_scenario(&scenario),
             scenario,

@@ -30,7 +30,7 @@ impl Run {
     ) -> Self {
         let mut checks = evaluate::checks(cell, expectations, &summary);
         checks.iter_mut().for_each(|check| cell.gate.apply(check));
-        if !cell.is_search {
+        if !cell.is_fuzzed {
             checks.iter_mut().for_each(evaluate::excuse_known_risk);
         }
         checks.extend(cell.gate.untested(checks.iter()));

@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::Cause;
 use isrlab_sim::history::Violation;
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::formula::OwnFormula;
 use isrlab_sim::spec::ClusterSpec;
@@ -592,7 +593,7 @@ impl Scenario {
     ///
     /// One defect often violates several properties. So a violation also counts as expected if an
     /// expected violation has the same known cause. The exception: the settings allow the expected
-    /// violation (`allowed_by`), but not this one.
+    /// violation (`allowed_by`), but not this one. An expected risk (`candidates-complete`) implies no harm.
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
             self.in_force(profile, summary)
@@ -600,6 +601,7 @@ impl Scenario {
         };
         let implies = |other: &Violation| {
             other.cause == violation.cause
+                && other.property != Property::CandidatesComplete
                 && (other.allowed_by.is_none() || violation.allowed_by.is_some())
         };
         is_expected(violation)

@@ -152,3 +152,24 @@ fn the_headline_names_switches_and_given_steps() {
         );
     }
 }
+
+#[test]
+fn a_repeated_proposal_can_overtake_the_first() {
+    let lab = Lab::new();
+    let search =
+        "check cluster --min-isr 1 --fencings 2 --delays 2 --late alter-partition --late fetch";
+    says(&lab, search, 0, &[]);
+
+    let with_timeout = format!("{search} --proposal-timeouts 1");
+    says(&lab, &with_timeout, 1, &["violates candidates-complete"]);
+    says(
+        &lab,
+        &format!("{with_timeout} --fixed late-proposal"),
+        0,
+        &[],
+    );
+
+    lab.run_line("isrlab check cluster --proposal-timeouts 1")
+        .code(2)
+        .err_has("add --delays N");
+}

@@ -71,7 +71,7 @@ fn a_healthy_cluster_acknowledges_its_last_record() {
 
 #[test]
 fn a_search_does_not_fail_for_a_run_that_ends_in_an_allowed_outage() {
-    run("fuzz allowed-outage.toml --strict --no-shrink --seeds 600 --allow cleared-elr --allow removed-replica-elected").code(0);
+    run("fuzz allowed-outage.toml --strict --no-shrink --seeds 600 --allow stuck-reassignment --allow cleared-elr --allow removed-replica-elected").code(0);
 }
 
 #[test]

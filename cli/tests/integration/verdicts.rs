@@ -303,3 +303,85 @@ fn an_invariant_can_limit_an_outage() {
     )
     .code(1);
 }
+
+#[test]
+fn a_risk_from_a_known_bug_is_a_warning_unless_it_is_required() {
+    run("replay truncation-in-isr.toml --strict")
+        .code(0)
+        .out_has("candidates-complete is violated by a known bug")
+        .out_has("cause: KAFKA-1211; broker 3 could be elected without the committed record 0");
+
+    let required = "replay truncation-in-isr.toml --require candidates-complete";
+    run(required).code(1);
+    run(&format!("{required} --profile kafka-2.1")).code(0);
+}
+
+#[test]
+fn a_risk_is_a_finding_of_a_search_unless_its_loss_is_allowed() {
+    let lab = lab();
+    lab.write(
+        "busy.toml",
+        "title = 'busy'\nduration = '60s'\ncompare = 'kafka-0.10.2'\nbrokers = 3\n\
+         topic = [{ name = 't', replicas = [1, 2, 3] }]\n\
+         producer = [{ name = 'app', acks = 'all', rate = '5/s' }]",
+    );
+    let search =
+        "isrlab fuzz busy.toml --seeds 16 --set fuzz.kinds=shutdown --no-shrink --no-files";
+
+    lab.run_line(search).code(1).out_has("candidates-complete");
+    lab.run_line(&format!("{search} --allow committed-is-kept:KAFKA-1211"))
+        .code(0);
+}
+
+#[test]
+fn a_commit_by_a_fetch_for_a_later_epoch_has_a_cause() {
+    let got = run("replay fetch-for-later-epoch.toml")
+        .code(1)
+        .out_has("were lost: 1 of 62 (cause: KAFKA-7395)");
+
+    assert!(!got.out.contains("unknown"), "{}", got.out);
+}
+
+#[test]
+fn each_incomplete_candidate_has_a_known_cause() {
+    for (file, cause) in [
+        ("candidate-keeps-lost-record.toml", "KAFKA-1211"),
+        ("candidate-deletes-late.toml", "KAFKA-7395"),
+        ("candidate-elected-before-fetch.toml", "KAFKA-1211"),
+        ("candidate-of-empty-leader.toml", "disk-loss"),
+        ("candidate-missed-elections.toml", "KAFKA-7395"),
+        ("lost-records-return.toml", "KAFKA-1211"),
+    ] {
+        run(&format!("replay {file} --allow {cause}"))
+            .code(0)
+            .out_has("candidates-complete");
+    }
+}
+
+#[test]
+fn a_producer_that_causes_its_own_errors_leaves_recovers_untested() {
+    for file in [
+        "invalid-records-leave-gaps.toml",
+        "sequence-error-is-retried.toml",
+        "one-producer-times-out.toml",
+    ] {
+        run(&format!("replay {file} --require recovers")).code(3);
+    }
+}
+
+#[test]
+fn an_expected_risk_does_not_excuse_the_loss() {
+    let lab = lab();
+    let scenario = lab.read("fetch-for-later-epoch.toml");
+    lab.write(
+        "risk.toml",
+        scenario.replace(
+            "holds = \"records_lost == 1\"",
+            "violates = \"candidates-complete\"",
+        ),
+    );
+
+    run_in(&lab, "replay risk.toml")
+        .code(1)
+        .out_has("✗ The property committed-is-kept");
+}

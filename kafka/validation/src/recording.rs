@@ -33,7 +33,7 @@ impl Recording {
         format!("{:#}\n", serde_json::json!(self))
     }
 
-    /// Returns a sentence for each fault that ended over a second later than planned.
+    /// Returns a sentence for each restart of a dedicated KRaft controller that came over a second later than planned.
     ///
     /// Only the crash of a controller ends with a step of Kafka. The harness ends the other faults itself,
     /// and its delays are [`disturbances`](Self::disturbances).

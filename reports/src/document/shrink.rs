@@ -28,6 +28,11 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         "The search ended early. Pass the result to `isrlab shrink` to continue.".to_owned()
     });
     let remarks = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];
+    let option = if shrunk.finding.is_risk() {
+        format!(" --require {}", shrunk.finding.property)
+    } else {
+        String::new()
+    };
     let file_blocks = [
         Block::definitions([
             ("scenario", scenario.to_string()),
@@ -35,7 +40,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         ]),
         Block::command(
             "Replay it:",
-            &format!("isrlab replay {}", quoted(&scenario.to_string())),
+            &format!("isrlab replay {}{option}", quoted(&scenario.to_string())),
         ),
         Block::command(
             "Watch it in the browser:",

@@ -229,7 +229,7 @@ impl Attempt {
         let result = catch_panic(|| {
             let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
             attempt.scenario = Some(cell.scenario.clone());
-            cell.is_search = true;
+            cell.is_fuzzed = true;
             shorten(&mut cell, index);
             simulate(&cell)
         });

@@ -137,7 +137,8 @@ fn a_copy_that_a_cancellation_deletes_is_not_blamed_on_a_completed_reassignment(
         include_str!("../../../kafka/validation/recordings/outcomes/cancel-then-disk-loss.toml");
     let mut causes = causes(text);
     causes.dedup();
-    assert_eq!(causes, ["disk-loss"]);
+    // The cancelled replica also stays in the ELR. That is only a risk.
+    assert_eq!(causes, ["removed-replica-elected", "disk-loss"]);
 }
 
 #[test]
@@ -158,7 +159,8 @@ fn a_leader_that_merges_metadata_loses_a_record_only_without_the_fix() {
         let with_fix = causes(&format!("fixed = \"stale-fetch-offset\"\n{text}"));
         assert!(with_fix.is_empty(), "seed {seed}: {with_fix:?}");
     }
-    assert_eq!(outcomes, [vec![], vec!["stale-fetch-offset"]].into());
+    // The risk and the loss are one violation each.
+    assert_eq!(outcomes, [vec![], vec!["stale-fetch-offset"; 2]].into());
 }
 
 #[test]

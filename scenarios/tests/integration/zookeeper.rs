@@ -1,13 +1,20 @@
 //! Findings of `isrlab fuzz` in versions with ZooKeeper.
 
-use isrlab_sim::history::Recovery;
+use isrlab_sim::history::{Recovery, Violation};
+use isrlab_sim::properties::Property;
 
 use crate::fault_runs::{Run, run, run_text, text};
 
-/// Returns each violation as `PROPERTY:CAUSE`.
+/// Returns each violation as `PROPERTY:CAUSE`. It leaves out a risk whose cause has also done harm.
 fn findings(run: &Run) -> Vec<String> {
     let violations = run.summary.history.violations.iter();
-    let mut names: Vec<_> = violations
+    let (risks, harms): (Vec<&Violation>, Vec<_>) =
+        violations.partition(|violation| violation.property == Property::CandidatesComplete);
+    let is_only_risk = |risk: &&&Violation| harms.iter().all(|harm| harm.cause != risk.cause);
+
+    let mut names: Vec<_> = harms
+        .iter()
+        .chain(risks.iter().filter(is_only_risk))
         .map(|violation| format!("{}:{}", violation.property.name(), violation.cause.name()))
         .collect();
     names.sort();

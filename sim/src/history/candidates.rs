@@ -12,7 +12,7 @@ use super::records::PartitionHistory;
 use super::replicas::Removed;
 use super::{HistoryChecker, IncompleteCandidate};
 use crate::engine::SimTime;
-use crate::event::{Cause, Evaluation, LeaderChange, PartitionIndex, Span};
+use crate::event::{Allowance, Cause, Evaluation, LeaderChange, PartitionIndex, Span};
 use crate::properties::Property;
 use crate::protocol::profile::Defect;
 use crate::protocol::{Acks, ReplicaSlot};
@@ -26,12 +26,8 @@ impl HistoryChecker {
         self.doubted.sort_unstable();
         self.doubted.dedup();
         for partition in std::mem::take(&mut self.doubted) {
-            for slot in self.partitions[partition]
-                .replicas
-                .candidates
-                .serving
-                .iter()
-            {
+            let candidates = self.partitions[partition].replicas.candidates;
+            for slot in candidates.serving.iter() {
                 self.check_candidate(partition, slot);
             }
         }
@@ -45,12 +41,8 @@ impl HistoryChecker {
             return;
         }
 
-        let defect = history
-            .replicas
-            .candidates
-            .removed
-            .contains(slot)
-            .then_some(Defect::RemovedReplicaElected);
+        let was_removed = history.replicas.candidates.removed.contains(slot);
+        let defect = was_removed.then_some(Defect::RemovedReplicaElected);
         for (span, cause) in history.losses_if_elected(broker, defect, &missing, self.now) {
             let reported = &mut self.partitions[partition].incomplete_by;
             if reported.contains(&cause) {
@@ -70,6 +62,7 @@ impl HistoryChecker {
                     partition,
                     broker,
                     offset: span.start,
+                    was_removed,
                 });
         }
     }
@@ -90,21 +83,37 @@ impl PartitionHistory {
     /// Returns the committed records that the partition still has, and that a broker lacks.
     fn missing_commits(&self, broker: i32) -> Vec<Span> {
         let log = self.replicas.log(broker);
+        let commits = self.replicas.committed();
         let mut missing = Vec::new();
-        for committed in self
-            .replicas
-            .committed()
-            .filter(|&span| !log.contains(span))
-        {
+        for committed in commits.filter(|&span| !log.contains(span)) {
             for span in log.missing(committed) {
                 for kept in span.without(self.replicas.lost(span)) {
                     missing.extend(kept.without(self.expired.spans()));
                 }
             }
         }
+
+        // A follower that failed to truncate lost records brings them back when it leads. They still count as lost.
+        for kept in &self.replicas.kept_wrongly {
+            let others = |span: &Span| span.without(span.intersect(kept.span));
+            missing = missing.iter().flat_map(others).collect();
+        }
+
         missing.sort_unstable();
         missing.dedup();
         missing
+    }
+
+    /// Whether a broker has other records in place of `span`, which faults took from its leader as the settings allow.
+    /// The settings then also allow the two logs to differ.
+    fn keeps_allowed_loss(&self, broker: i32, span: Span) -> bool {
+        let replicas = &self.replicas;
+        let others = replicas.log(broker).between(span.start, span.end);
+        let mut parts = others.flat_map(|other| replicas.uniform_parts(other));
+        parts.any(|part| {
+            let loss = Loss::new(replicas, part, Acks::All);
+            matches!(allowance(&loss), Some(Allowance::DestroyedCopies(_)))
+        })
     }
 
     /// Imagines that a broker leads without the `missing` records. Returns each part whose loss is not allowed, with its cause.
@@ -128,14 +137,14 @@ impl PartitionHistory {
         replicas.lead(now, broker, election.leader_epoch);
 
         let mut losses = Vec::new();
-        for part in missing
+        let parts = missing
             .iter()
-            .flat_map(|&span| replicas.uniform_parts(span))
-        {
+            .flat_map(|&span| replicas.uniform_parts(span));
+        for part in parts {
             let loss = Loss::new(&replicas, part, Acks::All);
             let is_promised = self.has_acks_all(part) && allowance(&loss).is_none();
             let is_destroyed = loss.final_removal(broker).is_some_and(Removed::is_by_fault);
-            if is_promised && !is_destroyed {
+            if is_promised && !is_destroyed && !self.keeps_allowed_loss(broker, part) {
                 losses.push((part, cause_of_loss(&loss)));
             }
         }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::waits::Fate;
 use crate::engine::{SimDuration, SimTime};
+use crate::event::Batch;
 use crate::protocol::ProduceError;
 
 /// The records that a partition has not committed when a run ends.
@@ -13,9 +14,58 @@ use crate::protocol::ProduceError;
 pub(super) struct Uncommitted {
     /// For how long a healthy partition has had records without a commit, or has kept refusing one producer.
     pub stall: SimDuration,
+    /// For how long all attempts of one producer have failed, even by its own timeouts.
+    pub failing: SimDuration,
     /// Valid records wait, have failed or were lost uncommitted, and no commit has followed for longer than the threshold.
     /// A producer's own limits can cause that too.
     pub is_waiting: bool,
+}
+
+/// The errors of one producer since its last success.
+#[derive(Clone, Copy, Debug)]
+struct Streak {
+    first: SimTime,
+    last: SimTime,
+    /// The number of the first record of the newest batch with an error.
+    newest_batch: u64,
+}
+
+/// The streak of each producer that has one.
+#[derive(Clone, Debug, Default)]
+struct Streaks(BTreeMap<u32, Streak>);
+
+impl Streaks {
+    /// Adds an error. Those before `ready_at` are forgotten.
+    fn extend(&mut self, batch: Batch, now: SimTime, ready_at: SimTime) {
+        let streak = self.0.entry(batch.stream.producer).or_insert(Streak {
+            first: now,
+            last: now,
+            newest_batch: batch.first,
+        });
+        if streak.first < ready_at {
+            streak.first = now;
+        }
+        streak.last = now;
+        streak.newest_batch = streak.newest_batch.max(batch.first);
+    }
+
+    /// Whether this batch or a later one has had an error.
+    fn covers(&self, batch: Batch) -> bool {
+        let streak = self.0.get(&batch.stream.producer);
+        streak.is_some_and(|streak| batch.first <= streak.newest_batch)
+    }
+
+    #[inline(always)]
+    fn end(&mut self, producer: u32) {
+        if !self.0.is_empty() {
+            self.0.remove(&producer);
+        }
+    }
+
+    fn longest_since(&self, ready_at: SimTime) -> SimDuration {
+        let length = |streak: &Streak| streak.last - streak.first.max(ready_at);
+        self.0.values().map(length).max().unwrap_or_default()
+    }
 }
 
 /// The writes to one partition since its last commit.
@@ -33,8 +83,10 @@ pub(super) struct Commits {
     has_dropped: bool,
     /// The latest error of a valid batch. A retry may have succeeded.
     pub failed_at: SimTime,
-    /// By producer: the first and the last of its refusals since a leader last accepted one of its batches.
-    refusals: BTreeMap<u32, (SimTime, SimTime)>,
+    /// The refusals since a leader last accepted a batch of the producer.
+    refusals: Streaks,
+    /// All errors since the producer's last successful write.
+    errors: Streaks,
 }
 
 impl Commits {
@@ -71,12 +123,17 @@ impl Commits {
         self.has_dropped |= fate == Fate::Dropped;
     }
 
-    /// Records that a leader appended or acknowledged a batch. That ends the refusals of its producer only.
+    /// Records that a leader appended a batch. That ends the refusals of its producer only.
     #[inline(always)]
     pub(super) fn on_accepted(&mut self, producer: u32) {
-        if !self.refusals.is_empty() {
-            self.refusals.remove(&producer);
-        }
+        self.refusals.end(producer);
+    }
+
+    /// Records that a producer has got an acknowledgement, or needs none.
+    #[inline(always)]
+    pub(super) fn on_written(&mut self, producer: u32) {
+        self.refusals.end(producer);
+        self.errors.end(producer);
     }
 
     /// Records the error of a batch. The partition has been healthy since `ready_at`.
@@ -84,27 +141,28 @@ impl Commits {
     /// The error need not be retriable: a producer must also get past a gap in its sequence numbers (KIP-360).
     pub(super) fn on_error(
         &mut self,
-        producer: u32,
+        batch: Batch,
         error: ProduceError,
         now: SimTime,
         ready_at: SimTime,
     ) {
         if error.means_invalid_record() {
+            // It leaves a gap in the sequence numbers, which explains the errors of the batches around it.
+            self.refusals.end(batch.stream.producer);
             return;
         }
         self.failed_at = now;
+        self.errors.extend(batch, now, ready_at);
 
-        // A producer's own timeouts can cause these two, even for a batch that the leader has stored.
-        let is_response = !matches!(
-            error,
-            ProduceError::RequestTimedOut | ProduceError::NetworkException
-        );
-        if is_response {
-            let (first, last) = self.refusals.entry(producer).or_insert((now, now));
-            if *first < ready_at {
-                *first = now;
-            }
-            *last = now;
+        let is_refusal = match error {
+            // A producer's own timeouts can cause these two, even for a batch that the leader has stored.
+            ProduceError::RequestTimedOut | ProduceError::NetworkException => false,
+            // Kafka's own client can retry this until the batch expires. Later batches must then succeed.
+            ProduceError::OutOfOrderSequenceNumber => !self.refusals.covers(batch),
+            _ => true,
+        };
+        if is_refusal {
+            self.refusals.extend(batch, now, ready_at);
         }
     }
 
@@ -120,14 +178,14 @@ impl Commits {
     ) -> Uncommitted {
         let stalled_at = has_uncommitted.then_some(self.backlog_since);
         let stalled_for = stalled_at.map(|at| end - at.max(self.committed_at).max(ready_at));
-        let refusals = self.refusals.values();
-        let refused_for = refusals.map(|&(first, last)| last - first.max(ready_at));
+        let refused_for = self.refusals.longest_since(ready_at);
 
         let is_late = |since: SimTime| end - since.max(self.committed_at) > threshold;
         let dropped_at = self.has_dropped.then_some(self.committed_at);
         let waits = [pending_since, self.appended_at, stalled_at, dropped_at];
         Uncommitted {
-            stall: refused_for.chain(stalled_for).max().unwrap_or_default(),
+            stall: refused_for.max(stalled_for.unwrap_or_default()),
+            failing: self.errors.longest_since(ready_at),
             is_waiting: waits.into_iter().flatten().any(is_late),
         }
     }

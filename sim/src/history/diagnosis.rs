@@ -5,8 +5,8 @@
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, Removed, Step, Tenure};
 use crate::event::{Cause, Removal, Status};
-use crate::protocol::Acks;
 use crate::protocol::profile::Defect;
+use crate::protocol::{Acks, Offset};
 
 /// The first rule that applies names the cause. Direct evidence comes first.
 const RULES: &[fn(&Loss) -> Option<Cause>] = &[
@@ -20,6 +20,7 @@ const RULES: &[fn(&Loss) -> Option<Cause>] = &[
     rewritten_in_same_epoch,
     earlier_wrong_election,
     last_copy_reassigned,
+    earlier_leader_lost_them,
 ];
 
 /// Returns [`Cause::Unknown`] if no rule applies.
@@ -82,7 +83,13 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
             && (it.step < loss.until || can_be_late)
             && span.clip(it.span.start, it.span.end).is_some()
     };
-    let assumed = (replicas.assumed_replicated.iter()).filter(|it| span.term <= it.span.term);
+
+    // A member that is about to delete its log also deletes what it fetches in later terms.
+    let removal = loss.leader().and_then(|leader| loss.final_removal(leader));
+    let has_deleted = removal.is_some_and(|removed| removed.reason == Removal::Reassignment);
+    let assumed = replicas.assumed_replicated.iter().filter(|assumed| {
+        span.term <= assumed.span.term || (has_deleted && assumed.span.end == Offset::MAX)
+    });
     let latest = replicas.kept_wrongly.iter().chain(assumed).rfind(applies)?;
     Some(latest.cause)
 }
@@ -144,6 +151,19 @@ fn last_copy_reassigned(loss: &Loss) -> Option<Cause> {
     let fault = loss.faults().last().filter(|_| !was_unreplicated(loss));
     let cause = fault.and_then(|it| blame(loss, it)).or(weak_acks(loss));
     cause.filter(|_| last.reason == Removal::Reassignment && !loss.survived(last.step))
+}
+
+/// An earlier leader lost the records in a fault, and led on. So it admitted followers that never had them.
+fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
+    let never_had_them = loss.held_until(loss.leader()?).is_none();
+    let led_next = |fault: &&Removed| {
+        let mut tenures = loss.replicas.tenures.iter();
+        let next = tenures.find(|tenure| tenure.leads && tenure.step > fault.step);
+        next.is_some_and(|tenure| tenure.broker == fault.broker)
+    };
+
+    let fault = loss.faults().find(led_next).filter(|_| never_had_them)?;
+    blame(loss, fault)
 }
 
 /// Returns the cause of a removal, if that can explain the loss.

@@ -177,6 +177,8 @@ pub struct IncompleteCandidate {
     pub broker: i32,
     /// The offset of a record that its election would lose.
     pub offset: Offset,
+    /// A reassignment has removed it, and left it in the ELR. Only one that adds it again lets it be elected.
+    pub was_removed: bool,
 }
 
 impl std::fmt::Display for IncompleteCandidate {
@@ -185,7 +187,11 @@ impl std::fmt::Display for IncompleteCandidate {
             f,
             "broker {} could be elected without the committed record {}",
             self.broker, self.offset
-        )
+        )?;
+        if self.was_removed {
+            f.write_str(", once a reassignment adds that broker again")?;
+        }
+        Ok(())
     }
 }
 

@@ -162,7 +162,7 @@ impl HistoryChecker {
                 self.complete(&batch, Outcome::Failed, Fate::of_failure(error));
             }
             RecordEvent::Discarded { batch, error } => {
-                self.record_error(batch.stream, error);
+                self.record_error(batch, error);
                 self.discard(batch, Fate::of_failure(error));
             }
             RecordEvent::Read {
@@ -255,17 +255,17 @@ impl HistoryChecker {
     }
 
     #[cold]
-    fn record_error(&mut self, stream: Stream, error: Option<ProduceError>) {
+    fn record_error(&mut self, batch: Batch, error: Option<ProduceError>) {
         if let Some(error) = error {
-            let ready_at = self.recovery.ready_at(stream.partition);
-            let commits = &mut self.partitions[stream.partition].commits;
-            commits.on_error(stream.producer, error, self.now, ready_at);
+            let ready_at = self.recovery.ready_at(batch.stream.partition);
+            let commits = &mut self.partitions[batch.stream.partition].commits;
+            commits.on_error(batch, error, self.now, ready_at);
         }
     }
 
     #[cold]
     fn fail_attempt(&mut self, batch: Batch, is_uncertain: bool, error: Option<ProduceError>) {
-        self.record_error(batch.stream, error);
+        self.record_error(batch, error);
         if is_uncertain {
             self.stream(batch.stream).mark_uncertain(batch);
         }
@@ -304,7 +304,7 @@ impl HistoryChecker {
             self.partitions[partition].commits.on_failure(fate);
         } else if acks != Acks::None {
             let commits = &mut self.partitions[partition].commits;
-            commits.on_accepted(batch.stream.producer);
+            commits.on_written(batch.stream.producer);
             if !self.config.observes_commits {
                 commits.on_commit(now, false);
             }
@@ -427,7 +427,10 @@ impl HistoryChecker {
             add_burst(&mut history.duplicates, now, duplicated);
         }
         history.written.add(span, acks);
-        history.commits.on_accepted(batch.stream.producer);
+        match acks {
+            Acks::None => history.commits.on_written(batch.stream.producer),
+            _ => history.commits.on_accepted(batch.stream.producer),
+        }
         if self.config.observes_commits {
             let has_uncommitted = history.replicas.has_uncommitted();
             history.commits.on_append(now, has_uncommitted);

@@ -31,6 +31,8 @@ pub enum Recovery {
     AtCapacity,
     /// Not tested: the latest records got no commit, but no broker has stalled or refused them for the quiet time.
     AwaitingCommit,
+    /// The partitions commit, but all writes of one producer fail. Its own settings can cause that.
+    ProducerFailing,
     /// Every partition recovered.
     Held,
     /// A partition stayed unhealthy, in a reassignment or without commits, or refused a producer, for the whole
@@ -55,6 +57,7 @@ impl Recovery {
                 "a network card, disk, socket buffer or request handler is still the limit",
             ),
             Recovery::AwaitingCommit => NotTested("the latest records were not committed"),
+            Recovery::ProducerFailing => NotTested("all writes of a producer still failed"),
             Recovery::Held => Held,
             Recovery::Violated => Violated(Cause::Unknown),
         })
@@ -333,6 +336,13 @@ impl RecoveryCheck {
             Some(_) if is_at_capacity => Recovery::AtCapacity,
             Some(_) if is_catching_up => Recovery::CatchingUp,
             Some(_) if uncommitted.iter().any(|it| it.is_waiting) => Recovery::AwaitingCommit,
+            Some(_)
+                if uncommitted
+                    .iter()
+                    .any(|writes| writes.failing >= quiet_time) =>
+            {
+                Recovery::ProducerFailing
+            }
             Some(_) => Recovery::Held,
         };
         (recovery, unrecovered)

@@ -24,5 +24,5 @@ fn the_violation_is_the_last_line_in_every_format() {
     }
     run("--around violation")
         .out_has(" violation ")
-        .err_has("the first violation is at 4.211 s");
+        .err_has("the first violation is at 4.125 s");
 }

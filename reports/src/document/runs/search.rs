@@ -265,7 +265,7 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
         .zip(folder)
     {
         let Finding { kind, property, .. } = &example.finding;
-        let option = if gate.requires(property) {
+        let option = if gate.requires(property) || example.finding.is_risk() {
             format!(" --require {}", quoted(property))
         } else if *kind == CheckKind::AllowedLoss && plan.strict {
             " --strict".to_owned()
