@@ -3,6 +3,7 @@
 use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::event::{NoObserver, Observer};
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
@@ -60,6 +61,10 @@ pub(crate) fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u
     let unexpected = summary
         .history
         .forbidden()
+        // A replay only warns of a risk from a known bug. The guard stores these warnings.
+        .filter(|found| {
+            found.property != Property::CandidatesComplete || !found.cause.is_known_bug()
+        })
         .filter(|found| !scenario.file().allow.contains(&found.cause.name().into()))
         .find(|found| !scenario.expects(profile, found, &summary));
     assert_eq!(
