@@ -251,8 +251,7 @@ fn run_scenario(
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
     let mut document = document::replay(&results, &details, &[], None);
     // The scenario's summary may not describe the edited text.
-    let remarks = &mut document.verdict.remarks;
-    remarks.retain(|it| it == document::COARSE_REMARK);
+    document.verdict.remarks.clear();
     about::add_model_violation(&results, &mut document.verdict);
     let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
     let playbacks = details.runs.iter().map(|run| Playback::of(run, &plan));
@@ -621,14 +620,6 @@ mod tests {
     fn run_default_with(tables: &str) -> Value {
         let text = text_of("") + tables;
         send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }))
-    }
-
-    #[test]
-    fn the_verdict_says_that_the_load_is_coarse() {
-        let text = format!("load.scale = 100\n{}", text_of(""));
-        let run =
-            send(json!({ "type": "run", "text": text, "name": "mine", "profiles": ["kafka-4.4"] }));
-        assert!(run["verdict"].to_string().contains("The load is coarse"));
     }
 
     #[test]

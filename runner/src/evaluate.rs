@@ -1,27 +1,19 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_scenarios::file::LoadScale;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Evaluation};
-use isrlab_sim::interval::Interval;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::formula::LagInput;
-use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::summary::{
-    FormulaViolation, IfCoarse, InvariantResult, LimitKind, Load, MetricId, ReadAt, RunSummary,
+    FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
 };
 use itertools::Itertools;
 
-use crate::{
-    Cell, Check, CheckKind, HEADLINES, Headline, InvariantFacts, Policy, Status, Violation,
-};
+use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Policy, Status, Violation};
 
 /// The name of the harm of a load that the cluster cannot carry.
 pub const OVERLOAD: &str = "the cluster cannot keep up";
-
-/// The name of the check that every run with a coarse load has.
-pub const COARSE_LOAD: &str = "a coarse load can hide losses and outages";
 
 /// Returns the checks of a run that reached its end.
 pub(crate) fn checks(
@@ -81,8 +73,9 @@ pub(crate) fn checks(
             "choose a longer --duration",
         ));
     }
-    checks.extend(harms(cell, summary).map(|name| harm(name, summary)));
-    checks.extend(coarse_load(cell));
+    checks.extend(
+        harms(cell, summary).map(|name| Check::new(CheckKind::Harm, name, Status::Allowed, "")),
+    );
     checks
 }
 
@@ -97,36 +90,6 @@ pub(crate) fn excuse_known_risk(check: &mut Check) {
         check.status = Status::Allowed;
         check.policy = Some(Policy::KnownRisk);
     }
-}
-
-/// A harm that a coarse load may have caused stays a warning, and its evidence says so.
-fn harm(name: &str, summary: &RunSummary) -> Check {
-    let kept =
-        Headline::of_harm(name).map_or(IfCoarse::Distorted, |it| it.metric.metric().if_coarse);
-    let is_certain = kept.widen(Interval::exactly(1), summary).0 > 0;
-    let evidence = if is_certain { "" } else { Load::NOT_TESTED };
-    Check::new(CheckKind::Harm, name, Status::Allowed, evidence)
-}
-
-/// Stands for the harms and guarantees that a coarse load leaves untested. A user who chooses the factor accepts that.
-fn coarse_load(cell: &Cell) -> Option<Check> {
-    let factor = Some(cell.spec.load_scale()).filter(|&it| it > 1)?;
-    let mut evidence = format!("up to {factor} sends became one");
-    let status = match cell.scenario.file().load_scale {
-        Some(LoadScale::Factor(_)) => Status::Held,
-        Some(LoadScale::Auto) | None => {
-            evidence += &format!(
-                "; add --set load.scale=1 for an exact run, or --set load.scale={factor} to accept this"
-            );
-            Status::NotTested
-        }
-    };
-    Some(Check::new(
-        CheckKind::Premise,
-        COARSE_LOAD,
-        status,
-        evidence,
-    ))
 }
 
 /// Reports a property that was violated at one moment, unless the history shows a violation too.
@@ -220,9 +183,6 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     checks.extend(Property::ALL.iter().filter_map(|&property| {
         let evaluation = findings.evaluations.get(property);
         let (status, reason) = match evaluation {
-            Some(Evaluation::Held) if !summary.exercised.load.tests(property) => {
-                (Status::NotTested, Load::NOT_TESTED.to_owned())
-            }
             Some(Evaluation::Held) => (Status::Held, String::new()),
             Some(Evaluation::NotPromised(reason) | Evaluation::NotTested(reason)) => {
                 (Status::NotTested, reason.to_owned())
@@ -256,28 +216,7 @@ fn describe_report(report: &FormulaViolation) -> String {
     )
 }
 
-/// Whether a coarse load alone can violate an invariant. For example, one large batch is a large `lag`.
-fn is_distorted(invariant: &Invariant, summary: &RunSummary) -> bool {
-    use {Observed::*, StateQuantity::*};
-    invariant.quantities().any(|quantity| match quantity {
-        Fault(_) | State(Time | Faults | LagTimeMax | MinIsr | Replicas) => false,
-        State(HasLeader | Leader | Follower) => false,
-        State(IsrSize | InIsr) => summary.exercised.load == Load::Coarse { distorts_isr: true },
-        State(Writable) => summary.history.outages.impaired.longest().is_zero(),
-        State(_) => true,
-    })
-}
-
 fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
-    if summary.exercised.load != Load::Exact {
-        let untested = |reason: &str| Check::not_tested(CheckKind::Invariant, &result.name, reason);
-        let mut all = cell.spec.invariants.iter();
-        if result.violation.is_none() {
-            return untested(Load::NOT_TESTED);
-        } else if all.any(|it| it.name == result.name && is_distorted(it, summary)) {
-            return untested(&format!("it was false, but {}", Load::NOT_TESTED));
-        }
-    }
     let known = if result.was_unknown {
         " while its quantities were known"
     } else {

@@ -36,7 +36,7 @@ pub use check::{
 };
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;
-pub use evaluate::{COARSE_LOAD, OVERLOAD};
+pub use evaluate::OVERLOAD;
 pub use exit::ExitCode;
 pub use finding::Finding;
 pub use gate::Gate;

@@ -8,10 +8,7 @@ use serde_json::json;
 
 use crate::fuzz::Search;
 use crate::stats::Moments;
-use crate::{
-    COARSE_LOAD, Check, CheckKind, CheckTotal, HEADLINES, Outcome, Plan, RunRecord, Statistic,
-    Status,
-};
+use crate::{Check, CheckKind, CheckTotal, HEADLINES, Outcome, Plan, RunRecord, Statistic, Status};
 
 /// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
 const FULL_CELLS_MAX: usize = 1_000;
@@ -29,9 +26,6 @@ pub struct Results {
     pub plan: Plan,
     /// The command line that repeats all runs.
     pub command: String,
-    /// Whether any run had a coarse load. Its cell then has the check [`COARSE_LOAD`].
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub coarse_load: bool,
     /// The sum over all cells, including resumed runs.
     pub runs_finished: u64,
     /// The cells with a finished run, in order.
@@ -221,7 +215,6 @@ impl Results {
         Results {
             plan: plan.clone(),
             command,
-            coarse_load: false,
             runs_finished: 0,
             cells: Vec::new(),
             checks: Vec::new(),
@@ -253,7 +246,6 @@ impl Results {
             totals.push(CheckTotal::new(check, plan.strict));
         }
         cell.outcome = Outcome::of(&totals);
-        self.coarse_load |= totals.iter().any(|it| it.check.name == COARSE_LOAD);
         let is_large = plan.cells() > FULL_CELLS_MAX;
         if is_large {
             let asked = plan.asked_metrics();

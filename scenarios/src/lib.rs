@@ -26,6 +26,7 @@ mod file_kind;
 mod kafka;
 mod layer;
 mod library;
+mod many_sends;
 pub mod markdown;
 pub mod printable;
 mod properties;

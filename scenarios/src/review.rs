@@ -10,6 +10,7 @@ use crate::build::range_notes;
 use crate::build::supported::{has_effect, has_setting};
 use crate::file::{Mirror, ScenarioFile, Settings};
 use crate::layer::{Layer, LayerKind};
+use crate::many_sends;
 use crate::properties::{
     CLIENTS, UNPLACED, UnusedSetting, client_names, concerns_replication, profile_names,
 };
@@ -212,15 +213,11 @@ impl Scenario {
     fn file_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         let file = self.file();
-        let specs = self
+        let mut specs = self
             .selected()
             .iter()
             .filter_map(|it| self.cluster_spec(it).ok());
-        if let Some(factor @ 2..) = specs.map(|spec| spec.load_scale()).max() {
-            notes.push(format!(
-                "the load is coarse: up to {factor} sends become one; for an exact run, add --set load.scale=1"
-            ));
-        }
+        notes.extend(specs.find_map(|spec| many_sends::note(file, &spec)));
         let has_zookeeper = |it: &Profile| it.controller.has_zookeeper();
         if !file.voters.is_empty()
             && let Some(names) = profile_names(self.selected(), has_zookeeper)

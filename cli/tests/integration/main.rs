@@ -6,7 +6,6 @@ mod check_cluster;
 mod check_isr;
 mod ci;
 mod clients;
-mod coarse_load;
 #[path = "../../../models/tests/integration/command.rs"]
 mod command;
 mod common;

@@ -527,10 +527,6 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
             return unsupported(name + ".client.library");
         }
     }
-    if spec.load_scale() > 1 {
-        let reason = "a coarse load cannot be applied to a real cluster; add --set load.scale=1";
-        return Err(Error::Invalid(reason.to_owned()));
-    }
     spec.producers.iter().try_for_each(|producer| {
         let has_several_partitions = spec.topics[producer.topic].partitions.len() > 1;
         reject(

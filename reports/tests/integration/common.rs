@@ -342,7 +342,6 @@ pub(crate) fn summary() -> RunSummary {
         },
         exercised: Exercised {
             has_throttle: false,
-            load: Default::default(),
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,

@@ -7,7 +7,6 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::summary::Load;
 use itertools::Itertools;
 use serde::Serialize;
 
@@ -252,12 +251,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             .map(|total| &total.check)
             .filter(|check| check.status > Status::NotTested)
     };
-    // A coarse load has its own check.
-    let lacks = |property: Property| {
-        let checks = totals.iter().map(|total| &total.check);
-        let coarse = checks.filter(|check| check.evidence == Load::NOT_TESTED);
-        !tested().chain(coarse).any(|it| it.name == property.name())
-    };
+    let lacks = |property: Property| !tested().any(|check| check.name == property.name());
     let gap = |kind, name: &str, reason| Check::not_tested(kind, name, reason);
     let mut gaps = Vec::from_iter(
         generator(plan, cell)

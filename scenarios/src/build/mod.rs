@@ -16,7 +16,6 @@ mod quorum;
 mod reassignment;
 mod recorded;
 pub(crate) mod rules;
-mod scale;
 mod settings;
 mod share;
 mod storage;
@@ -214,7 +213,6 @@ impl Blueprint {
             Problem::new(at.span, &path, error.message).accepted(error.accepted)
         })?;
         fuzz::check(self, &spec)?;
-        scale::apply(self.file.load_scale, &mut spec);
         Ok(spec)
     }
 

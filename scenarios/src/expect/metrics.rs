@@ -6,8 +6,8 @@
 use isrlab_sim::history::Outages;
 use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
+use isrlab_sim::summary::RunSummary;
 use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricValue, Reading};
-use isrlab_sim::summary::{Load, RunSummary};
 use itertools::Itertools;
 
 use super::margin::{Margin, margins};
@@ -61,8 +61,7 @@ impl Condition<RunQuantity> {
 
     /// Whether the run proves it.
     pub(crate) fn is_certain(&self, summary: &RunSummary) -> bool {
-        truth(&self.expression, summary, widened(proven)) == Interval::TRUE
-            && !self.is_too_fine(summary)
+        truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
     }
 
     /// Returns a metric that still rose after the load, if the condition holds only because it was read before.
@@ -117,14 +116,9 @@ impl Condition<RunQuantity> {
     pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
         let metrics = self.metrics();
         let values = metrics.iter().map(|it| describe(it, summary)).join(", ");
-        let fails = |part: &_| truth(part, summary, widened(counted)) == Interval::FALSE;
+        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
         if fails(&self.expression) {
             failure(&values, self.failed_clause(fails))
-        } else if summary.exercised.load != Load::Exact && !self.is_certain(summary) {
-            (
-                Status::NotTested,
-                format!("{values}, but {}", Load::NOT_TESTED),
-            )
         } else if self.is_too_fine(summary) {
             (
                 Status::NotTested,
@@ -194,13 +188,6 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
         Interval::UNKNOWN => Interval::UNKNOWN,
         Interval(_, high) => Interval::exactly(high),
     }
-}
-
-/// Adds the error of a coarse load to the results of `read`.
-fn widened(
-    read: fn(&Metric, &RunSummary) -> Interval,
-) -> impl Fn(&Metric, &RunSummary) -> Interval {
-    move |metric, summary| metric.if_coarse.widen(read(metric, summary), summary)
 }
 
 /// Like [`counted`], with any rise after the load.

@@ -14,7 +14,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Operator};
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
-use isrlab_sim::summary::{Load, ReadAt, RunSummary};
+use isrlab_sim::summary::{ReadAt, RunSummary};
 pub use margin::Margin;
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
@@ -265,9 +265,6 @@ impl Expectation {
             self.is_conditional() && self.given.as_ref().is_some_and(|it| it.is_false(summary));
         let (status, evidence) =
             match (self.compare(summary, observer), self.unmet_premise(summary)) {
-                ((status, _), _) if self.is_distorted(status, summary) => {
-                    (Status::NotTested, Load::NOT_TESTED.to_owned())
-                }
                 (_, Some(premise)) if is_excused => never_happened(premise),
                 ((Status::Held, _), Some(premise)) => never_happened(premise),
                 (result, _) => result,
@@ -284,23 +281,6 @@ impl Expectation {
                 _ => Vec::new(),
             },
         }
-    }
-
-    /// Whether a coarse load makes the result of [`Self::compare`] meaningless.
-    fn is_distorted(&self, status: Status, summary: &RunSummary) -> bool {
-        if summary.exercised.load == Load::Exact {
-            return false;
-        }
-        let is_kept = match self.check {
-            // Each metric has its own error.
-            Check::Metrics { .. } => true,
-            Check::Violates(..) => status == Status::Held,
-            _ => false,
-        };
-        let is_open = |given: &Condition<RunQuantity>| {
-            given.is_false(summary) || (status == Status::Held && !given.is_certain(summary))
-        };
-        !is_kept || (self.is_conditional() && self.given.iter().any(is_open))
     }
 
     fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {

@@ -124,12 +124,6 @@ pub struct ScenarioFile {
     /// `linger.ms`. Default: `"1s"`.
     #[serde(rename = "outage.threshold")]
     pub outage_threshold: Option<NonZeroDuration>,
-    /// Merges up to this many arrivals into one, as a [coarse load](performance.md#coarse-load).
-    ///
-    /// Bytes per second stay the same, but many checks are not tested. 1 keeps the load exact. `auto`
-    /// chooses a factor if the run has more than 50 million arrivals. Default: `"auto"`.
-    #[serde(rename = "load.scale")]
-    pub load_scale: Option<LoadScale>,
     /// With `random`, the seed decides when each [periodic timer](limits.md#timers) first fires. With
     /// `fixed`, they start with the run. Default: `"random"`.
     #[serde(rename = "timer.phases")]

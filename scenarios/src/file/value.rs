@@ -284,29 +284,6 @@ scalar! {
     }
 }
 
-/// How many arrivals of a producer may be merged into one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LoadScale {
-    /// As many as a run of this length needs.
-    Auto,
-    /// At most this many; 1 keeps the load exact.
-    Factor(u32),
-}
-
-scalar! {
-    impl [] LoadScale;
-    read {
-        Value::Integer(factor) => in_range(factor, 1, INT_MAX).map(|factor| Self::Factor(factor as u32)),
-        Value::String(text) if text == "auto" => Ok(Self::Auto),
-        Value::String(text) => Err(invalid(&text, NOT_ACCEPTED)),
-    }
-    write |scale| match *scale {
-        Self::Auto => "auto".into(),
-        Self::Factor(factor) => factor.into(),
-    };
-    schema { "type": ["integer", "string"], "minimum": 1, "pattern": "^auto$", "x-label": "integer or `auto`", "x-accepts": "a whole factor, or \"auto\"" }
-}
-
 /// The name of a profile, of a rule, or of a rule on top of a profile, such as `kafka-4.4+hybrid`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProfileName(pub String);

@@ -1,4 +1,4 @@
-//! Rates in bytes, the partitioners, librdkafka, and the coarse load.
+//! Rates in bytes, the partitioners, librdkafka, and the note about very many sends.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -222,80 +222,57 @@ fn metric(summary: &RunSummary, name: &str) -> f64 {
     value(summary).unwrap().as_f64()
 }
 
-/// A cluster whose producers can send requests of 1 MiB.
-fn wide(top: &str, producer: &str) -> String {
-    format!(
-        "title = 'T'\nbrokers = 3\ncompare = 'kafka-4.4'\n{top}\n\
+fn wide(duration: &str, producer: &str) -> Scenario {
+    let text = format!(
+        "title = 'T'\nbrokers = 3\ncompare = 'kafka-4.4'\nduration = '{duration}'\n\
          topic = [{{ name = 't', partitions = 210, replication.factor = 3 }}]\n\
          producer = [{{ name = 'p', record.bytes = 1000, {producer} }}]"
-    )
+    );
+    Scenario::parse(&text, "s.toml").unwrap()
 }
 
 #[test]
-fn the_factor_of_a_coarse_load_respects_the_limits_of_the_producer() {
-    let factor = |top: &str, producer| spec(&wide(top, producer)).producers[0].scale;
-    let (long, fast) = ("duration = '3h'\nload.scale = 'auto'", "rate = '150MB/s'");
-    assert_eq!(factor("duration = '3h'", fast), 524);
-    assert_eq!(factor("duration = '3h'\nload.scale = 1", fast), 1);
-    assert_eq!(factor("duration = '5m'\nload.scale = 'auto'", fast), 1);
-    assert_eq!(factor("duration = '5m'\nload.scale = 100", fast), 95);
-    assert_eq!(factor("duration = '5m'\nload.scale = 5000", fast), 1048);
-    // 810 would leave a quarter of each fetch unused.
-    assert_eq!(factor(long, fast), 524);
-    assert_eq!(factor(long, "rate = '150MB/s', partition = 0"), 16);
-    assert_eq!(factor(long, "rate = '150MB/s', records.per.request = 1"), 1);
-    assert_eq!(factor(long, "rate = '20/s', count = 5000"), 20);
-}
-
-#[test]
-fn a_coarse_load_has_the_same_records_in_fewer_requests() {
-    for arrivals in [
-        "rate = '4MB/s', until = '9s'",
-        "kind = 'on-off', rate = '8MB/s', on = '1s', off = '1s'",
-        "kind = 'ramp', from = 1000, to = 7000, over = '10s'",
+fn the_suggested_larger_sends_carry_the_same_records() {
+    for producer in [
+        "rate = '20MB/s'",
+        "rate = '10000/s', count = 2",
+        "rate = '5000/s', records = 4",
+        "arrivals = { rate = '20000/s' }, max.request.size = 100000",
     ] {
-        let [exact, coarse] = [1, 100].map(|scale| {
-            let top = format!("duration = '10s'\nload.scale = {scale}");
-            run(&wide(&top, &format!("arrivals = {{ {arrivals} }}"))).1
-        });
-        let ratio = coarse.records_acked as f64 / exact.records_acked as f64;
-        assert!((0.98..1.02).contains(&ratio), "{arrivals}: {ratio}");
-        assert!(coarse.events * 4 < exact.events, "{arrivals}");
+        let long = wide("3h", producer);
+        let note = long.notes(&[]).concat();
+        let options = note.split(" --set ").skip(1);
+        let options = Vec::from_iter(options.map(|option| option.split_once('=').unwrap()));
+        assert!(!options.is_empty(), "{producer}: {note}");
+        assert_eq!(
+            long.with_overrides(&options).unwrap().notes(&[]).concat(),
+            ""
+        );
+
+        let short = wide("2s", producer).with_overrides(&options).unwrap();
+        let (_, summary) = run(&short.file().to_toml().unwrap());
+        assert_eq!(summary.records_acked, 40_000, "{note}");
     }
 }
 
 #[test]
-fn a_coarse_load_keeps_the_records_of_a_short_lived_producer() {
-    let producer = "count = 4, arrivals = { rate = '1000/s', first = '1s', until = '1.2s' }";
-    let summary = run(&wide("duration = '3s'\nload.scale = 1000", producer)).1;
-    assert_eq!(summary.records_acked, 800);
+fn only_a_run_with_very_many_sends_has_the_note() {
+    let note = |duration, producer| wide(duration, producer).notes(&[]).concat();
+    let stops = "arrivals = { rate = '150MB/s', until = '5m' }";
+    let bursts = "arrivals = { kind = 'on-off', rate = '150MB/s', on = '1s', off = '9s' }";
+    assert_eq!(note("5m", "rate = '150MB/s'"), "");
+    assert_eq!(note("3h", stops), "");
+    assert_eq!(note("50m", bursts), "");
+
+    let general = note("3h", bursts);
+    assert!(general.contains("162 million sends"), "{general}");
+    assert!(general.contains("more `records` at a lower rate"));
 }
 
 #[test]
-fn a_coarse_load_keeps_the_time_to_recover_within_10_percent() {
-    let [exact, coarse] = [1, 200].map(|scale| {
-        let text = format!(
-            "title = 'T'\nduration = '100s'\nbrokers = 4\ncompare = 'kafka-4.4'\n\
-             load.scale = {scale}\nmachine.network.bandwidth = '12MB/s'\n\
-             topic = [{{ name = 't', partitions = 60, replication.factor = 3, size = '500MB' }}]\n\
-             producer = [{{ name = 'p', count = 4, rate = '1MB/s', record.bytes = 2000 }}]\n\
-             fault = [{{ name = 'f', kind = 'disk-loss', broker = 1, at = '2s', restart.after = '10s' }}]"
-        );
-        run(&text).1
-    });
-    let times = [&exact, &coarse].map(|run| metric(run, "under_replicated_clock_ms"));
-    assert!((40_000.0..85_000.0).contains(&times[0]), "{times:?}");
-    assert!((times[1] / times[0] - 1.0).abs() < 0.1, "{times:?}");
-    assert!(coarse.events * 4 < exact.events);
-}
-
-#[test]
-fn a_coarse_load_and_the_total_rate_of_clones_are_reported() {
-    let scenario = |top| Scenario::parse(&wide(top, "count = 30, rate = '5MB/s'"), "s").unwrap();
-    let notes = |scenario: Scenario| scenario.notes(&[]).concat();
-    assert_eq!(notes(scenario("duration = '5m'")), "");
-    assert!(notes(scenario("duration = '3h'")).contains("coarse"));
-    let rates = String::from_iter(scenario("duration = '3h'").file().clone_rates());
+fn the_total_rate_of_clones_is_reported() {
+    let scenario = wide("3h", "count = 30, rate = '5MB/s'");
+    let rates = String::from_iter(scenario.file().clone_rates());
     assert!(
         rates.contains("5 MB/s, which is 150 MB/s in total"),
         "{rates}"

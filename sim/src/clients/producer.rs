@@ -98,7 +98,7 @@ impl Producer {
             arrivals.shift(|interval| phases.offset(streams, &spec.name, "arrivals", interval));
         }
         // Clones in step would send bursts to one broker after another.
-        let first_turn = if spec.scale > 1 || spec.is_clone && phases == TimerPhases::Random {
+        let first_turn = if spec.is_clone && phases == TimerPhases::Random {
             streams
                 .stream(&spec.name, "first partition")
                 .below(partitions.len() as u64) as u32

@@ -60,11 +60,6 @@ impl ClusterSpec {
             || self.faults.iter().any(|it| it.effect.device().is_some())
     }
 
-    /// Returns the most sends that a producer merges into one; 1 if the load is exact.
-    pub fn load_scale(&self) -> u32 {
-        self.producers.iter().map(|it| it.scale).fold(1, u32::max)
-    }
-
     /// Whether it has shared limits, or replicas that a throttle applies to.
     pub fn has_limits(&self) -> bool {
         self.has_shared_limits() || self.has_throttle()

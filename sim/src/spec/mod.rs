@@ -538,8 +538,6 @@ pub struct ProducerSpec {
     pub records_per_arrival: u32,
     /// The size of one record including overhead; at least 1.
     pub record_bytes: u32,
-    /// How many of the application's arrivals each of `arrivals` stands for; 1 in an exact run.
-    pub scale: u32,
     /// The client's settings, such as `acks` and `linger.ms`.
     pub settings: ProducerSettings,
     /// Its rack and its network card.
@@ -571,7 +569,6 @@ impl ProducerSpec {
             is_clone: false,
             records_per_arrival: 1,
             record_bytes: 100,
-            scale: 1,
             settings: ProducerSettings {
                 acks: Acks::Leader,
                 enable_idempotence: false,
@@ -609,8 +606,7 @@ pub struct ConsumerSpec {
 pub enum Partitioner {
     /// Always this one.
     Partition(usize),
-    /// Round-robin. It starts at partition 0, or at a random one for a clone with random phases and
-    /// if [`ProducerSpec::scale`] is above 1.
+    /// Round-robin. It starts at partition 0, or at a random one for a clone with random phases.
     RoundRobin,
     /// One random partition at a time. It can split the records of an arrival.
     Sticky(Stickiness),
@@ -711,25 +707,6 @@ impl Arrivals {
             Arrivals::Recorded { arrivals } => arrivals.last().map_or(0.0, |last| {
                 1e9 * arrivals.len() as f64 / last.at.as_nanos().max(1) as f64
             }),
-        }
-    }
-
-    /// Divides the rate by `factor`, which is at least 1. A recording stays as it is.
-    pub fn slow_down(&mut self, factor: u32) {
-        match self {
-            Arrivals::Constant { interval: gap, .. }
-            | Arrivals::OnOff { interval: gap, .. }
-            | Arrivals::Poisson { mean: gap, .. }
-            | Arrivals::Paused { mean: gap, .. } => *gap = *gap * u64::from(factor),
-            Arrivals::Ramp {
-                from_per_s,
-                to_per_s,
-                ..
-            } => {
-                *from_per_s /= f64::from(factor);
-                *to_per_s /= f64::from(factor);
-            }
-            Arrivals::Recorded { .. } => {}
         }
     }
 }

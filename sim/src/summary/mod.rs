@@ -9,7 +9,6 @@ mod catch_up;
 mod cut_short;
 mod invariant;
 mod lag;
-mod load;
 pub mod metric;
 mod operation;
 mod properties;
@@ -21,7 +20,6 @@ pub use catch_up::{CatchUp, Forecast};
 pub use cut_short::CutShort;
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
-pub use load::{IfCoarse, Load};
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use operation::OperationSummary;
 pub use properties::PropertyHistory;
@@ -361,8 +359,6 @@ pub struct Exercised {
     pub join_attempts: u64,
     /// Whether a replication throttle lists any replica.
     pub has_throttle: bool,
-    /// Whether every send was simulated.
-    pub load: Load,
 }
 
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records

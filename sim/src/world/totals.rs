@@ -4,7 +4,7 @@ use super::operator::Operator;
 use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
-use crate::summary::{Forecast, Load, RunSummary};
+use crate::summary::{Forecast, RunSummary};
 
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.
@@ -39,7 +39,6 @@ impl Cluster {
         summary.last_fault = self.last_fault;
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
-        summary.exercised.load = Load::of(&self.spec);
         summary.resources = self.environment.network.usage(now);
         summary.operations = Vec::from_iter(self.operators.values().map(|it| it.summary.clone()));
         summary.exercised.faults = self

@@ -1,11 +1,10 @@
 //! The headline: the worst check, and then the most serious harms with the values of the profiles.
 
 use isrlab_runner::{
-    COARSE_LOAD, CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline,
-    Outcome, Results, Statistic,
+    CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline, Outcome, Results,
+    Statistic,
 };
 use isrlab_sim::properties::Property;
-use isrlab_sim::summary::Load;
 use isrlab_sim::summary::MetricId::{self, *};
 use itertools::Itertools;
 
@@ -59,7 +58,6 @@ struct Harm<'a> {
     /// `{}` stands for the value of the metric.
     clause: &'a str,
     cells: Vec<&'a CellResult>,
-    is_distorted: bool,
 }
 
 /// Returns the verdict of a replay or a sweep.
@@ -71,12 +69,8 @@ pub(crate) fn verdict(grid: &Grid<'_>, answers: &[String]) -> Verdict {
     if !has_harm(results)
         && Outcome::of(results.checks.iter().filter(|it| !is_remark(it))) == Outcome::Passed
     {
-        let clause = if results.coarse_load {
-            "no problem was found, but losses, outages and ISR changes were not tested"
-        } else {
-            "there was no loss and no outage, and no replica fell out of an ISR"
-        };
-        clauses.push(clause.to_owned());
+        clauses
+            .push("there was no loss and no outage, and no replica fell out of an ISR".to_owned());
     }
     let others = other_harms(grid, &clauses);
     let mut remarks = Vec::new();
@@ -204,10 +198,9 @@ pub(crate) fn from_clauses(outcome: Outcome, clauses: &[String], remarks: Vec<St
     }
 }
 
-/// Whether a check only says that a built-in scenario dropped expectations or that the load is coarse, and does not fail the command.
+/// Whether a check only says that a built-in scenario dropped expectations, and does not fail the command.
 fn is_remark(total: &CheckTotal) -> bool {
-    [DROPPED_EXPECTATIONS, COARSE_LOAD].contains(&&*total.check.name)
-        && total.outcome == Outcome::Skipped
+    total.check.name == DROPPED_EXPECTATIONS && total.outcome == Outcome::Skipped
 }
 
 /// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.
@@ -277,9 +270,6 @@ fn harms(results: &Results) -> Vec<Harm<'_>> {
                 .and_then(|it| it.harm.as_ref())
                 .map_or(name, |it| it.clause),
             cells: cells_of(results, &totals),
-            is_distorted: totals
-                .iter()
-                .all(|it| it.check.evidence == Load::NOT_TESTED),
         }
     }));
     let rank = |id| HEADLINES.iter().position(|row| row.metric == id);
@@ -298,17 +288,7 @@ fn is_implied(metric: MetricId, harms: &[MetricId]) -> bool {
     harms.iter().any(|&harm| IMPLIED.contains(&(harm, metric)))
 }
 
-/// Marks a harm that a coarse load may have caused.
 fn harm_clause(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
-    let clause = measured_harm(grid, harm);
-    if harm.is_distorted {
-        clause + " (not tested: coarse load)"
-    } else {
-        clause
-    }
-}
-
-fn measured_harm(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
     let (clause, cells) = (harm.clause, &harm.cells);
     let shown = harm.metric.filter(|_| clause.contains("{}"));
     if !grid.keys.is_empty() {

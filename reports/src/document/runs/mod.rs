@@ -51,10 +51,6 @@ const NAMED_MAX: usize = 3;
 /// The maximum number of rows in a table of details.
 const ROWS_MAX: usize = 20;
 
-/// The first remark of the verdict, if any run had a coarse load.
-pub const COARSE_REMARK: &str = "The load is coarse: several sends became one. Latencies, outages and counts are not exact. \
-    For an exact run, set load.scale=1.";
-
 /// Builds the document of `isrlab replay`. `details` are empty unless it is complete.
 pub fn replay(
     results: &Results,
@@ -292,16 +288,12 @@ fn arranged(
 /// Adds the list of files. `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
 fn document(
     results: &Results,
-    mut scope: String,
-    mut verdict: Verdict,
+    scope: String,
+    verdict: Verdict,
     mut sections: Vec<Section>,
     folder: Option<&Folder>,
 ) -> Document {
     let plan = &results.plan;
-    if results.coarse_load {
-        scope += ", coarse load";
-        verdict.remarks.insert(0, COARSE_REMARK.to_owned());
-    }
     sections.extend(folder.map(files));
     let findings = checks::findings(results)
         .into_iter()

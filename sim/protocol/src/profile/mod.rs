@@ -156,12 +156,6 @@ impl PartialEq for CustomRule {
 }
 
 impl Profile {
-    /// Whether the size or the rate of requests can remove a healthy follower, as before KAFKA-4485. Any custom rule may do that.
-    pub fn isr_depends_on_requests(&self) -> bool {
-        use IsrProfile::*;
-        self.custom.is_some() || !matches!(self.isr_profile, Post4485 | EpochStart | EqualLeo)
-    }
-
     /// Returns this profile with a custom ISR rule, which replaces an earlier one. Results call it
     /// `name`, by convention such as `kafka-4.4+hybrid`.
     ///

@@ -10,7 +10,7 @@ use std::fmt;
 
 pub use table::{METRICS, MetricId};
 
-use super::{Forecast, IfCoarse, LimitKind, ReadAt, RunSummary};
+use super::{Forecast, LimitKind, ReadAt, RunSummary};
 use crate::spec::ClusterSpec;
 
 /// The unit of a [`Metric`].
@@ -344,8 +344,6 @@ pub struct Metric {
     pub needs: Component,
     /// Whether real runs measure it.
     pub on_real_brokers: OnRealBrokers,
-    /// How much of it a coarse load keeps.
-    pub if_coarse: IfCoarse,
     /// If a run does not meet it, expectations on the metric are not tested.
     premise: Premise,
     /// Computes the value, with the functions in `read.rs`.

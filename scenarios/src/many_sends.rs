@@ -1,0 +1,99 @@
+//! The note for a run with very many sends. It says how to write the same load with fewer.
+
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::spec::{Arrivals, ClusterSpec, ProducerSpec};
+
+use crate::file::{Producer, Rate, ScenarioFile};
+
+/// A run with more sends than this gets the note.
+const SENDS_MAX: f64 = 50e6;
+/// The suggested rate is at least this many sends per second, so that a producer still meets short faults.
+const RATE_MIN: f64 = 5.0;
+
+/// Returns the note as a lower-case phrase, or `None` if the run of `spec` has few enough sends.
+pub(crate) fn note(file: &ScenarioFile, spec: &ClusterSpec) -> Option<String> {
+    let producers = spec.producers.iter();
+    let total: f64 = producers.map(|producer| sends(producer, spec)).sum();
+    if total <= SENDS_MAX {
+        return None;
+    }
+
+    let tables = file.producers.iter();
+    let options = Vec::from_iter(tables.filter_map(|table| larger_sends(table, spec)));
+    let advice = if options.is_empty() {
+        "give each producer more `records` at a lower rate, and a batch.size that holds them"
+            .to_owned()
+    } else {
+        format!("add {}", options.join(" "))
+    };
+
+    Some(format!(
+        "this run has up to {:.0} million sends, so it is slow; \
+         fewer, larger sends carry the same bytes, but have other latencies: {advice}",
+        total / 1e6
+    ))
+}
+
+/// Returns about how often a producer sends during the load. A ramp counts with its highest rate.
+fn sends(producer: &ProducerSpec, spec: &ClusterSpec) -> f64 {
+    let (until, active_share) = match producer.arrivals {
+        Arrivals::Recorded { ref arrivals } => return arrivals.len() as f64,
+        Arrivals::OnOff { on, off, until, .. } => {
+            (until, on.as_nanos() as f64 / (on + off).as_nanos() as f64)
+        }
+        Arrivals::Constant { until, .. }
+        | Arrivals::Poisson { until, .. }
+        | Arrivals::Paused { until, .. }
+        | Arrivals::Ramp { until, .. } => (until, 1.0),
+    };
+
+    let start = producer.arrivals.start();
+    let end = until.unwrap_or(SimTime::MAX).min(spec.end_of_load());
+    let seconds = (end.max(start) - start).as_nanos() as f64 / 1e9;
+    producer.arrivals.rate() * seconds * active_share
+}
+
+/// Returns the `--set` options that make the sends of a producer larger by a power of ten.
+///
+/// Returns `None` if it has no steady rate, does not batch, or cannot send ten times as much at once.
+fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
+    let (rate_key, rate) = match table.rate {
+        Some(rate) => ("rate", rate),
+        None => ("arrivals.rate", table.arrivals.as_ref()?.rate?),
+    };
+    let first_name = match table.count {
+        Some(_) => format!("{}-0", table.name),
+        None => table.name.clone(),
+    };
+    let mut producers = spec.producers.iter();
+    let producer = producers.find(|producer| producer.name == first_name)?;
+    let settings = &producer.settings;
+    if settings.arrival_is_request || matches!(producer.arrivals, Arrivals::OnOff { .. }) {
+        return None;
+    }
+
+    // A send must fit into one batch, and the buffer must hold several.
+    let [message_max, segment_max] = spec.topics[producer.topic].batch_limits(&spec.replication);
+    let bytes_max = u64::from(settings.max_request_size.min(message_max).min(segment_max))
+        .min(spec.replication.socket_request_max_bytes)
+        .min(spec.replication.replica_fetch_max_bytes)
+        .min(settings.buffer_memory / 16);
+    let records = u64::from(producer.records_per_arrival);
+    let bytes = records * u64::from(producer.record_bytes);
+    let factor_max = (bytes_max / bytes).min((rate.per_second(bytes) / RATE_MIN) as u64);
+    if factor_max < 10 {
+        return None;
+    }
+    let factor = 10u64.pow(factor_max.ilog10());
+
+    let set = format!("--set producer.{}", table.name);
+    let mut options = format!("{set}.records={}", records * factor);
+    // A rate in bytes already accounts for the size of a send.
+    if let Rate::Events(per_second) = rate {
+        options += &format!(" {set}.{rate_key}={}/s", per_second / factor as f64);
+    }
+    if bytes * factor > settings.batch_size.into() {
+        options += &format!(" {set}.batch.size={}", bytes * factor);
+    }
+    Some(options)
+}
