@@ -47,8 +47,8 @@ pub(crate) struct GateArgs {
     /// expected or allowed. An untested property exits with 3
     #[arg(long, value_name = "NAME", help_heading = "Exit code")]
     require: Vec<String>,
-    /// Accept violations of this property; repeatable. Simulations also take a cause, such as cleared-elr, or
-    /// PROPERTY:CAUSE.
+    /// Accept violations of this property; repeatable. Simulations also take a cause, such as cleared-elr,
+    /// PROPERTY:CAUSE, or the name of an unused setting.
     /// `--allow all --require NAME` checks one property alone
     #[arg(long, value_name = "NAME", help_heading = "Exit code")]
     allow: Vec<String>,

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
-use isrlab_runner::fuzz::{Example, PANIC};
+use isrlab_runner::fuzz::Example;
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{CheckKind, Finding, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckId, CheckKind, Finding, Plan, Results, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{Layer, Scenario};
 use isrlab_sim::engine::SimDuration;
@@ -45,7 +45,7 @@ pub(crate) fn save(
             ..
         } = &*example;
         let mut stem = match finding.kind {
-            CheckKind::Guarantee | CheckKind::AllowedLoss => &finding.cause,
+            CheckKind::Guarantee | CheckKind::AllowedLoss => &finding.detail,
             _ => &finding.property,
         }
         .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
@@ -94,7 +94,7 @@ pub(crate) fn save(
                 shrink(
                     &it,
                     &it.profiles()[0],
-                    &example.finding,
+                    &example.finding_in_text(plan),
                     interrupt::control(),
                 )
             });
@@ -130,7 +130,7 @@ fn untitled(shrunk: &Shrunk) -> ScenarioFile {
 }
 
 fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
-    if example.finding.property == PANIC {
+    if let CheckId::Panic(_) = example.finding.id {
         return Err(RunError::refused("its run does not reach the end"));
     }
     let origin = example.files.last().map_or("example.toml", String::as_str);
@@ -146,8 +146,9 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
 fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     let mut scenario = load(plan, example)?;
     let profile = &scenario.profiles()[0].clone();
+    let finding = example.finding_in_text(plan);
     let mut results = checks(&scenario, profile)?;
-    if !Finding::all_in(&results).contains(&example.finding) {
+    if !Finding::all_in(&results).contains(&finding) {
         // The search ended the load early, and later events hide the finding.
         let mut file = scenario.file().clone();
         file.duration = SimDuration::from_nanos(example.duration_ns).into();
@@ -158,7 +159,7 @@ fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     let story = Story::of(
         &scenario,
         profile,
-        &example.finding,
+        &finding,
         &results,
         example.fails_without_faults,
     )?;

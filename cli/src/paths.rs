@@ -7,7 +7,7 @@ use std::sync::{Mutex, OnceLock};
 
 use clap::ArgMatches;
 use isrlab_reports::ci::write_junit;
-use isrlab_runner::{Check, CheckKind, CheckTotal, RunError};
+use isrlab_runner::{Check, CheckTotal, Fact, RunError};
 use isrlab_scenarios::library;
 
 /// The canonical paths of the files and folders that the command reads.
@@ -104,7 +104,7 @@ pub(crate) fn invalidate_junit() {
 
 /// Writes a JUnit report with one error, for a command that has no results.
 pub(crate) fn write_unfinished(path: &Path, evidence: &str) -> Result<(), RunError> {
-    let check = Check::not_tested(CheckKind::Completion, "the command finishes", evidence);
+    let check = Check::not_tested(Fact::CommandFinishes, evidence);
     write_junit(path, "unfinished", &[CheckTotal::new(check, true)])
 }
 

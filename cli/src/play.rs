@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use isrlab_playground::{Backend, DEFAULT_SCENARIO, Start, WORKER, page, percent_done, respond};
 use isrlab_runner::folder::AtomicFile;
-use isrlab_runner::{Control, DROPPED_EXPECTATIONS, ExitCode, Progress, RunError};
+use isrlab_runner::{Control, ExitCode, Progress, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::http::{self, Request, StatusCode};
@@ -53,7 +53,7 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
     print_notes(&scenario, &[]);
     if scenario.drops_expectations([]) {
         output::note(&format!(
-            "note: {DROPPED_EXPECTATIONS}, because the options change it"
+            "note: the built-in scenario dropped expectations, because the options change it"
         ));
     }
     let start = Start::of(&scenario, !input.profile.is_empty())?;

@@ -3,7 +3,7 @@
 use isrlab_reports::ci::{annotations, write_junit};
 use isrlab_reports::document::Document;
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, Results, RunError};
+use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, Results, RunError};
 use serde_json::{Value, json};
 
 use crate::args::{Format, OutputOptions};
@@ -93,7 +93,10 @@ pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
     let evidence = error.to_string();
     output::error(&evidence);
     CheckTotal::new(
-        Check::not_tested(CheckKind::Completion, name, evidence),
+        Check {
+            name: name.into(),
+            ..Check::not_tested(Fact::MissingRuns, evidence)
+        },
         false,
     )
 }

@@ -7,7 +7,7 @@ use isrlab_reports::document;
 use isrlab_reports::human::listed;
 use isrlab_reports::story::{ShrunkFiles, write_shrunk};
 use isrlab_runner::shrink::{self, checks};
-use isrlab_runner::{CheckKind, EXPECTATION, ExitCode, Finding, RunError, Status};
+use isrlab_runner::{CheckKind, ExitCode, Finding, RunError, Status};
 use isrlab_scenarios::{ByDefault, Scenario};
 use isrlab_sim::protocol::Profile;
 
@@ -51,11 +51,11 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     print_notes(&scenario, &[]);
     let path = output_path(args, &scenario)?;
     let (profile, finding) = choose_finding(&scenario, args.finding.as_deref())?;
-    if args.expect && finding.property == EXPECTATION {
+    if args.expect && finding.kind == CheckKind::Expectation {
         return Err(RunError::refused(format!(
             "--expect is for violated properties, but the failure is the expectation \"{}\"; leave \
              out --expect, or choose a property with --finding",
-            finding.cause
+            finding.detail
         ))
         .into());
     }

@@ -3,8 +3,7 @@
 use std::path::Path;
 
 use isrlab_runner::folder::AtomicFile;
-use isrlab_runner::fuzz::is_counter;
-use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunError};
+use isrlab_runner::{CheckKind, CheckTotal, Fact, Outcome, RunError};
 use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -25,7 +24,7 @@ pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(),
     let mut report = Report::new(format!("isrlab {name}"));
     let checks = checks
         .iter()
-        .filter(|total| total.check.kind != CheckKind::Harm && !is_counter(&total.check));
+        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
         let profile = if profile.is_empty() {
             "command"
@@ -54,8 +53,8 @@ fn title(
         CheckKind::Setting => format!("setting {} is used", check.name),
         _ => check.name.clone(),
     };
-    if !check.cause.is_empty() {
-        title += &format!(":{}", check.cause);
+    if let Some(cause) = check.cause {
+        title += &format!(":{}", cause.name());
     }
     if !settings.is_empty() {
         title += &format!(" [{settings}]");
@@ -157,15 +156,16 @@ fn escape_property(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use isrlab_runner::{Check, Status};
+    use isrlab_runner::{Check, CheckId, Status};
 
     use super::*;
 
     #[test]
     fn texts_cannot_break_out_of_a_command() {
-        let check = Check::new(CheckKind::Expectation, "a,\n::b", Status::Violated, "100 %");
+        let check = Check::new(CheckId::Expectation(0), Status::Violated, "100 %");
         let total = CheckTotal::new(
             Check {
+                name: "a,\n::b".into(),
                 place: "my:dir/s.toml:12".into(),
                 ..check
             },

@@ -88,6 +88,7 @@ fn verb(check: &Check) -> &'static str {
         (CheckKind::Settling, _) => "",
         (CheckKind::Fault, Status::Held) => " happened",
         (CheckKind::Fault, _) => " never happened",
+        (CheckKind::Setting, Status::Allowed) => " is not used, which is allowed",
         (CheckKind::Setting, _) => " is not used",
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
@@ -103,10 +104,7 @@ fn verb(check: &Check) -> &'static str {
 
 /// Returns the words before the time of a violation. Two properties are checked later than they fail.
 pub(crate) fn time_label(check: &Check) -> &'static str {
-    if [Property::LogsAgree, Property::Recovers]
-        .iter()
-        .any(|it| it.name() == check.name)
-    {
+    if check.is(Property::LogsAgree) || check.is(Property::Recovers) {
         "found at"
     } else {
         "first at"
@@ -143,10 +141,10 @@ pub(crate) fn evidence(check: &Check) -> String {
     } else {
         human::counted(*records, "record") + " "
     };
-    let cause = match check.cause.as_str() {
-        "" => String::new(),
-        name if name == Cause::Unknown.name() => format!("; cause {name}"),
-        name => format!("; cause: {name}"),
+    let cause = match check.cause {
+        None => String::new(),
+        Some(Cause::Unknown) => "; cause unknown".to_owned(),
+        Some(cause) => format!("; cause: {}", cause.name()),
     };
     let allowed = allowed_by
         .as_ref()

@@ -12,6 +12,7 @@ use isrlab_runner::fuzz::{
 use isrlab_runner::shrink::{checks, shrink};
 use isrlab_runner::{CheckKind, Control, Finding, Plan, Sampling, cores, parallel, run};
 use isrlab_scenarios::Scenario;
+use isrlab_sim::event::Cause;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 
@@ -73,13 +74,14 @@ impl Target {
         if finding.kind != CheckKind::Guarantee {
             return false;
         }
-        if finding.cause == self.defect.name() {
+        if finding.cause == Some(Cause::Defect(self.defect)) {
             return true;
         }
         // These findings are frequent, and any change of timing can hide them.
         let mut own = self.profile.defects.iter();
-        if own.any(|own| own.name() == finding.cause)
-            || self.profile.controller.has_zookeeper() && finding.cause.ends_with("-loss")
+        if own.any(|own| finding.cause == Some(Cause::Defect(own)))
+            || self.profile.controller.has_zookeeper()
+                && matches!(finding.cause, Some(Cause::PowerLoss | Cause::DiskLoss))
         {
             return false;
         }

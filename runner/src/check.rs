@@ -2,59 +2,12 @@
 //!
 //! docs/reference/verdicts.md has the same table for users.
 
+use isrlab_scenarios::{Expectation, Scenario};
 pub use isrlab_scenarios::{Margin, Status};
 use isrlab_sim::event::Cause;
-use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
-use crate::ExitCode;
-
-/// The subject of a check, the most serious first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum CheckKind {
-    /// isrlab does not contradict itself.
-    SelfCheck,
-    /// A built-in property of a run or a model.
-    Guarantee,
-    /// An `[[invariant]]` table.
-    Invariant,
-    /// An `[[expect]]` table.
-    Expectation,
-    /// A violated property that Kafka does not promise with these settings.
-    AllowedLoss,
-    /// Anything ran at all.
-    Start,
-    /// All runs or searches reached their end, and could have failed.
-    Completion,
-    /// A fault of the scenario happened.
-    Fault,
-    /// The run was not cut short.
-    Settling,
-    /// A setting of the user took effect.
-    Setting,
-    /// Another condition without which a pass means less.
-    Premise,
-    /// Harm to clients or to redundancy that violates no promise.
-    Harm,
-    /// A question. No answer fails.
-    Probe,
-}
-
-impl CheckKind {
-    /// Whether such a check is a property or an invariant that can be required. A fault may have the same name.
-    pub fn is_property(self) -> bool {
-        matches!(
-            self,
-            CheckKind::Guarantee | CheckKind::Invariant | CheckKind::AllowedLoss
-        )
-    }
-
-    /// Whether the scenario states such checks.
-    pub fn is_users(self) -> bool {
-        matches!(self, CheckKind::Expectation | CheckKind::Invariant)
-    }
-}
+use crate::{CheckId, CheckKind, ExitCode};
 
 /// The effect of a check on a command. The greatest of all checks decides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -115,9 +68,11 @@ pub enum Policy {
 /// One statement about one run, one model, or a whole command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
+    /// Its subject. Compare this, and not `name`.
+    pub id: CheckId,
     /// Together with `status`, it decides the [`Outcome`].
     pub kind: CheckKind,
-    /// The name of a property, invariant, fault, setting or metric, or else a sentence.
+    /// For display: the name of a property, invariant, fault, setting or metric, or else a sentence.
     pub name: String,
     /// The result, which does not depend on `--strict`.
     pub status: Status,
@@ -127,8 +82,9 @@ pub struct Check {
     /// Set if `--require`, `--allow` or the key `allow` applies to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<Policy>,
-    /// The name of a [`Cause`], if a built-in property is violated; otherwise empty. A real run may show none.
-    pub cause: String,
+    /// Set if a built-in property is violated. A real run may show none.
+    #[serde(with = "cause_name")]
+    pub cause: Option<Cause>,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
     pub evidence: String,
     /// For a tested expectation: the distances from its limits, the smallest first.
@@ -139,6 +95,26 @@ pub struct Check {
     /// The details, if the history of a run violates a property or an invariant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Box<Violation>>,
+}
+
+/// Stores a cause as its name, and no cause as an empty text.
+pub(crate) mod cause_name {
+    use isrlab_sim::event::Cause;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(crate) fn serialize<S: Serializer>(
+        cause: &Option<Cause>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        to.serialize_str(cause.map_or("", Cause::name))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<Option<Cause>, D::Error> {
+        let name = String::deserialize(from)?;
+        Ok(Cause::all().find(|cause| cause.name() == name))
+    }
 }
 
 /// The violations of one property in one run that have the same cause, over all partitions.
@@ -174,19 +150,17 @@ pub struct InvariantFacts {
 
 impl Check {
     /// Creates a check without a cause, a place or a violation.
-    pub fn new(
-        kind: CheckKind,
-        name: impl Into<String>,
-        status: Status,
-        evidence: impl Into<String>,
-    ) -> Self {
+    pub fn new(id: impl Into<CheckId>, status: Status, evidence: impl Into<String>) -> Self {
+        let id = id.into();
+        let (kind, name) = id.describe();
         Check {
+            id,
             kind,
-            name: name.into(),
+            name,
             status,
             was_false: false,
             policy: None,
-            cause: String::new(),
+            cause: None,
             evidence: evidence.into(),
             margins: Vec::new(),
             place: String::new(),
@@ -195,8 +169,27 @@ impl Check {
     }
 
     /// Like [`Check::new`], with `reason` as the evidence of [`Status::NotTested`].
-    pub fn not_tested(kind: CheckKind, name: impl Into<String>, reason: impl Into<String>) -> Self {
-        Check::new(kind, name, Status::NotTested, reason)
+    pub fn not_tested(id: impl Into<CheckId>, reason: impl Into<String>) -> Self {
+        Check::new(id, Status::NotTested, reason)
+    }
+
+    /// Creates the check of the scenario's expectation, with its sentence and its place.
+    pub(crate) fn of_expectation(
+        scenario: &Scenario,
+        expectation: &Expectation,
+        status: Status,
+        evidence: String,
+    ) -> Self {
+        Check {
+            name: expectation.sentence().to_owned(),
+            place: scenario.location_of(expectation),
+            ..Check::new(CheckId::Expectation(expectation.index()), status, evidence)
+        }
+    }
+
+    /// Whether it has this subject.
+    pub fn is(&self, id: impl Into<CheckId>) -> bool {
+        self.id == id.into()
     }
 
     /// Whether `--require` names it.
@@ -238,24 +231,24 @@ impl Check {
     }
 
     /// Identifies the same check in other runs.
-    pub fn key(&self) -> (CheckKind, &str, &str, &str, Option<&str>) {
+    pub fn key(&self) -> (&CheckId, Option<Cause>, &str, Option<&str>) {
         let allowed_by = self
             .violation
             .as_ref()
             .and_then(|it| it.allowed_by.as_deref());
-        (self.kind, &self.name, &self.cause, &self.place, allowed_by)
+        (&self.id, self.cause, &self.place, allowed_by)
     }
 
     /// Returns the statement of a built-in property or of a violated invariant; otherwise it is empty.
     pub fn sentence(&self) -> &str {
-        let invariant = self.violation.as_ref().and_then(|it| it.invariant.as_ref());
-        let property = Property::ALL
-            .iter()
-            .find(|property| property.name() == self.name);
-        invariant
-            .map(|it| it.text.as_str())
-            .or(property.map(|it| it.sentence()))
-            .unwrap_or("")
+        if let CheckId::Property(property) = self.id {
+            return property.sentence();
+        }
+        let invariant = self
+            .violation
+            .as_ref()
+            .and_then(|first| first.invariant.as_ref());
+        invariant.map_or("", |facts| &facts.text)
     }
 
     /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
@@ -264,8 +257,7 @@ impl Check {
             return "The cluster had not come to rest when the load ended, so the results may be incomplete. \
                     Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.";
         }
-        let cause = Cause::all().find(|cause| cause.name() == self.cause);
-        cause.map_or("", |cause| cause.describe().1)
+        self.cause.map_or("", |cause| cause.describe().1)
     }
 }
 

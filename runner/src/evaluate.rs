@@ -14,11 +14,8 @@ use isrlab_sim::summary::{
 use itertools::Itertools;
 
 use crate::{
-    Cell, Check, CheckKind, HEADLINES, Headline, InvariantFacts, Policy, Status, Violation,
+    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, Violation,
 };
-
-/// The name of the harm of a load that the cluster cannot carry.
-pub const OVERLOAD: &str = "the cluster cannot keep up";
 
 /// The name of the check that every run with a coarse load has.
 pub const COARSE_LOAD: &str = "a coarse load can hide losses and outages";
@@ -43,22 +40,14 @@ pub(crate) fn checks(
         if let (Status::Held, Some((property, at))) = (status, expectation.violation_at()) {
             add_expected_violation(&mut checks, property, at);
         }
-        let place = scenario.location_of(expectation);
         checks.push(Check {
-            place,
             margins: verdict.margins,
-            ..Check::new(
-                CheckKind::Expectation,
-                expectation.sentence(),
-                status,
-                evidence,
-            )
+            ..Check::of_expectation(scenario, expectation, status, evidence)
         });
     }
     checks.extend(summary.exercised.faults.iter().map(|(name, count)| {
         Check::new(
-            CheckKind::Fault,
-            name,
+            CheckId::Fault(name.to_string()),
             if *count > 0 {
                 Status::Held
             } else {
@@ -69,19 +58,18 @@ pub(crate) fn checks(
     }));
     for formula in &cell.spec.lag.own_formulas {
         if summary.lag.formula(&formula.name).max.is_none() {
-            let name = format!("the formula {} keeps its guarantees", formula.name);
+            let id = CheckId::Formula(formula.name.to_string());
             let reason = "its inputs were never all known (see lag.csv)";
-            checks.push(Check::not_tested(CheckKind::Expectation, name, reason));
+            checks.push(Check::not_tested(id, reason));
         }
     }
     if summary.events == 0 {
         checks.push(Check::not_tested(
-            CheckKind::Start,
-            "nothing ran",
+            Fact::NothingRan,
             "choose a longer --duration",
         ));
     }
-    checks.extend(harms(cell, summary).map(|name| harm(name, summary)));
+    checks.extend(harms(cell, summary).map(|id| harm(id, summary)));
     checks.extend(coarse_load(cell));
     checks
 }
@@ -90,22 +78,23 @@ pub(crate) fn checks(
 ///
 /// For example, every election before Kafka 0.11 can have one (KAFKA-1211). A loss that follows still fails the run.
 pub(crate) fn excuse_known_risk(check: &mut Check) {
-    let is_risk =
-        check.kind == CheckKind::Guarantee && check.name == Property::CandidatesComplete.name();
-    let is_known = || Cause::all().any(|cause| cause.is_known_bug() && cause.name() == check.cause);
-    if is_risk && check.status == Status::Violated && check.policy.is_none() && is_known() {
+    let is_risk = check.kind == CheckKind::Guarantee && check.is(Property::CandidatesComplete);
+    let is_known = check.cause.is_some_and(Cause::is_known_bug);
+    if is_risk && is_known && check.status == Status::Violated && check.policy.is_none() {
         check.status = Status::Allowed;
         check.policy = Some(Policy::KnownRisk);
     }
 }
 
 /// A harm that a coarse load may have caused stays a warning, and its evidence says so.
-fn harm(name: &str, summary: &RunSummary) -> Check {
-    let kept =
-        Headline::of_harm(name).map_or(IfCoarse::Distorted, |it| it.metric.metric().if_coarse);
+fn harm(id: CheckId, summary: &RunSummary) -> Check {
+    let kept = match id {
+        CheckId::Harm(metric) => metric.metric().if_coarse,
+        _ => IfCoarse::Distorted,
+    };
     let is_certain = kept.widen(Interval::exactly(1), summary).0 > 0;
     let evidence = if is_certain { "" } else { Load::NOT_TESTED };
-    Check::new(CheckKind::Harm, name, Status::Allowed, evidence)
+    Check::new(id, Status::Allowed, evidence)
 }
 
 /// Stands for the harms and guarantees that a coarse load leaves untested. A user who chooses the factor accepts that.
@@ -121,42 +110,20 @@ fn coarse_load(cell: &Cell) -> Option<Check> {
             Status::NotTested
         }
     };
-    Some(Check::new(
-        CheckKind::Premise,
-        COARSE_LOAD,
-        status,
-        evidence,
-    ))
+    Some(Check::new(Fact::CoarseLoad, status, evidence))
 }
 
 /// Reports a property that was violated at one moment, unless the history shows a violation too.
-fn add_expected_violation(checks: &mut Vec<Check>, property: &str, at: SimTime) {
-    let is_same = |it: &Check| {
-        matches!(it.kind, CheckKind::Guarantee | CheckKind::AllowedLoss) && it.name == property
-    };
-    checks.retain(|it| !is_same(it) || it.status >= Status::Allowed);
-    if !checks.iter().any(is_same) {
-        checks.push(Check::new(
-            CheckKind::Guarantee,
-            property,
-            Status::Allowed,
-            format!("at {at}"),
-        ));
+fn add_expected_violation(checks: &mut Vec<Check>, property: Property, at: SimTime) {
+    checks.retain(|check| !check.is(property) || check.status >= Status::Allowed);
+    if !checks.iter().any(|check| check.is(property)) {
+        checks.push(Check::new(property, Status::Allowed, format!("at {at}")));
     }
 }
 
 /// Returns a check for each violated property and cause, and then one for each other property that applies.
 fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     let findings = &summary.history;
-    let kind_of = |property: Property, is_allowed| {
-        if property.is_self_check() {
-            CheckKind::SelfCheck
-        } else if is_allowed {
-            CheckKind::AllowedLoss
-        } else {
-            CheckKind::Guarantee
-        }
-    };
     let mut checks: Vec<Check> = Vec::new();
     for found in &findings.violations {
         let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
@@ -177,8 +144,8 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         } else {
             findings.repetition_note("")
         };
-        let check = Check {
-            cause: found.cause.name().to_owned(),
+        let mut check = Check {
+            cause: Some(found.cause),
             violation: Some(Box::new(Violation {
                 allowed_by: found.allowed_by.map(|setting| setting.to_string()),
                 at_ns: found.at.as_nanos(),
@@ -187,13 +154,11 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 records: found.records,
                 invariant: None,
             })),
-            ..Check::new(
-                kind_of(found.property, found.allowed_by.is_some()),
-                found.property.name(),
-                status,
-                evidence,
-            )
+            ..Check::new(found.property, status, evidence)
         };
+        if check.kind == CheckKind::Guarantee && found.allowed_by.is_some() {
+            check.kind = CheckKind::AllowedLoss;
+        }
         let same = checks
             .iter_mut()
             .find(|other| other.key() == check.key() && other.status == status);
@@ -211,10 +176,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             .violation
             .as_ref()
             .map(|violation| violation.records == 0);
-        (
-            has_no_records,
-            check.name == Property::CandidatesComplete.name(),
-        )
+        (has_no_records, check.is(Property::CandidatesComplete))
     });
     let subject = cell.spec.subject();
     checks.extend(Property::ALL.iter().filter_map(|&property| {
@@ -235,7 +197,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         };
         Some(Check {
             was_false: matches!(evaluation, Some(Evaluation::NotPromised(_))),
-            ..Check::new(kind_of(property, false), property.name(), status, reason)
+            ..Check::new(property, status, reason)
         })
     }));
     checks
@@ -270,7 +232,8 @@ fn is_distorted(invariant: &Invariant, summary: &RunSummary) -> bool {
 
 fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
     if summary.exercised.load != Load::Exact {
-        let untested = |reason: &str| Check::not_tested(CheckKind::Invariant, &result.name, reason);
+        let untested =
+            |reason: &str| Check::not_tested(CheckId::Invariant(result.name.clone()), reason);
         let mut all = cell.spec.invariants.iter();
         if result.violation.is_none() {
             return untested(Load::NOT_TESTED);
@@ -320,12 +283,12 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
     });
     Check {
         violation: violation.map(Box::new),
-        ..Check::new(CheckKind::Invariant, &result.name, status, evidence)
+        ..Check::new(CheckId::Invariant(result.name.clone()), status, evidence)
     }
 }
 
-/// Returns the metric of each harm in [`HEADLINES`], and a clause for each harm that no metric shows.
-fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str> {
+/// Returns each harm of the run in [`HEADLINES`], and then those that no metric shows.
+fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
     let value = |id: MetricId| Some(id.metric().value(summary)?.as_f64());
     let spec = &cell.spec;
     // Without a limit, only a fault keeps a replica behind.
@@ -336,35 +299,32 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str
             MetricId::RecoveryNever | MetricId::CatchUpBytesLast => has_limits,
             _ => true,
         };
-        (applies && value(harm.trigger)? > harm.threshold).then_some(headline.name())
+        (applies && value(harm.trigger)? > harm.threshold).then_some(CheckId::Harm(headline.metric))
     });
     let has_backfill = (spec.consumers.iter().rev().skip(spec.lag.tasks()))
         .any(|it| it.start.as_nanos() > 0 || spec.topics[it.topic].storage.records > 0);
     // The formulas of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
     let exact = summary.history.evaluations.get(Property::LagExact);
     let others = [
-        (OVERLOAD, is_overloaded(summary.at(ReadAt::EndOfLoad))),
+        (Fact::Overload, is_overloaded(summary.at(ReadAt::EndOfLoad))),
+        (Fact::SlowShutdown, summary.shutdown_max_ns > 60 * SECOND_NS),
         (
-            "a controlled shutdown took more than a minute",
-            summary.shutdown_max_ns > 60 * SECOND_NS,
-        ),
-        (
-            "a fault with several steps, such as a rolling restart, did not finish",
+            Fact::UnfinishedOperation,
             summary.operations.iter().any(|it| it.finished.is_none()),
         ),
         (
-            "a consumer had not caught up at the end",
+            Fact::ConsumerBehind,
             has_backfill && value(MetricId::ConsumerCaughtUpMs).is_none(),
         ),
         (
-            "a share group's reported lag was wrong",
+            Fact::WrongShareLag,
             matches!(exact, Some(Evaluation::NotPromised(_))),
         ),
     ];
     by_metric.chain(
         others
             .into_iter()
-            .filter_map(|(clause, is_true)| is_true.then_some(clause)),
+            .filter_map(|(fact, is_true)| is_true.then_some(fact.into())),
     )
 }
 

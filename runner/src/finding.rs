@@ -3,34 +3,45 @@
 use std::cmp::Ordering;
 use std::fmt;
 
+use isrlab_scenarios::EXPECTATION;
+use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckKind, EXPECTATION, Status};
+use crate::{Check, CheckId, CheckKind, Status};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// One of `SelfCheck` to `AllowedLoss`. It sorts the most serious findings first.
     pub kind: CheckKind,
-    /// The name of a property or an invariant, or [`EXPECTATION`].
+    /// The subject of the violated check.
+    pub id: CheckId,
+    /// Set for a built-in property, unless only `violates` with `at` shows the violation.
+    #[serde(rename = "cause_id", with = "crate::check::cause_name")]
+    pub cause: Option<Cause>,
+    /// For display: the name of a property or an invariant, or [`EXPECTATION`].
     pub property: String,
-    /// The name of a cause, or the sentence of the expectation; empty for an invariant, and for `violates` with `at`.
-    pub cause: String,
+    /// For display: the name of the cause, the sentence of an expectation, or the place of a panic; may be empty.
+    #[serde(rename = "cause")]
+    pub detail: String,
 }
 
 impl Finding {
     /// Returns `None` unless the check is a violated property, invariant or expectation. It may be expected or allowed.
     pub fn shown_by(check: &Check) -> Option<Finding> {
-        let (property, cause) = match check.kind {
-            CheckKind::Expectation => (EXPECTATION, &check.name),
-            _ => (check.name.as_str(), &check.cause),
+        let (property, detail) = match &check.id {
+            CheckId::Expectation(_) => (EXPECTATION, check.name.as_str()),
+            CheckId::Panic(place) => (check.name.as_str(), place.as_str()),
+            _ => (check.name.as_str(), check.cause.map_or("", Cause::name)),
         };
         (check.status >= Status::Allowed && check.kind <= CheckKind::AllowedLoss).then(|| Finding {
             kind: check.kind,
+            id: check.id.clone(),
+            cause: check.cause,
             property: property.to_owned(),
-            cause: cause.clone(),
+            detail: detail.to_owned(),
         })
     }
 
@@ -39,7 +50,7 @@ impl Finding {
     pub fn of(check: &Check) -> Option<Finding> {
         let is_momentary = check.kind == CheckKind::Guarantee
             && check.status == Status::Allowed
-            && check.cause.is_empty();
+            && check.cause.is_none();
         Finding::shown_by(check).filter(|_| !is_momentary)
     }
 
@@ -49,14 +60,14 @@ impl Finding {
         findings.sorted().dedup().collect()
     }
 
-    /// Whether a run has put records at risk (`candidates-complete`). The findings of a model have no cause, and never count.
+    /// Whether a run has put records at risk (`candidates-complete`).
     pub fn is_risk(&self) -> bool {
-        self.property == Property::CandidatesComplete.name() && !self.cause.is_empty()
+        self.id == Property::CandidatesComplete.into() && self.cause.is_some()
     }
 
     /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.
     pub fn is_named(&self, name: &str) -> bool {
-        name == self.cause || name == self.property || name == self.to_string()
+        name == self.detail || name == self.property || name == self.to_string()
     }
 }
 
@@ -68,7 +79,8 @@ impl Ord for Finding {
                 finding.kind,
                 finding.is_risk(),
                 &finding.property,
-                &finding.cause,
+                &finding.detail,
+                finding.id.expectation(),
             )
         });
         own.cmp(&others)
@@ -86,7 +98,7 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             CheckKind::Invariant => f.write_str(&self.property),
-            _ => write!(f, "{}:{}", self.property, self.cause),
+            _ => write!(f, "{}:{}", self.property, self.detail),
         }
     }
 }

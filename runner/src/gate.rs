@@ -5,14 +5,14 @@ use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckKind, Finding, Policy, RunError, Status};
+use crate::{Check, CheckId, CheckKind, Finding, Policy, RunError, Status};
 
 /// The properties that must hold, and the violations that are excused. A requirement takes precedence.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gate {
     /// The properties and invariants that must be tested and hold, whatever is expected or allowed.
     pub require: Vec<String>,
-    /// The violations that do not fail: a name for [`Finding::is_named`], or `all`.
+    /// The violations that do not fail: a name for [`Finding::is_named`], or `all`. The name of an unused setting excuses that.
     pub allow: Vec<String>,
 }
 
@@ -59,8 +59,18 @@ impl Gate {
         self.require.iter().any(|name| name == property)
     }
 
-    /// Whether it excuses a violation. Nothing excuses a failed self-check. A name that allows a loss also allows its risk.
-    pub fn allows(&self, finding: &Finding) -> bool {
+    /// Whether it excuses a violation or an unused setting.
+    ///
+    /// Nothing excuses a failed self-check, and `all` covers no setting. A name that allows a loss also allows its risk.
+    pub fn allows(&self, check: &Check) -> bool {
+        if let CheckId::Setting(name) = &check.id {
+            return check.status == Status::NotTested && self.allow.contains(name);
+        }
+        let Some(finding) = Finding::shown_by(check).filter(|_| check.status == Status::Violated)
+        else {
+            return false;
+        };
+
         let loss = finding.is_risk().then(|| Finding {
             property: Property::AcknowledgedIsKept.name().to_owned(),
             ..finding.clone()
@@ -84,9 +94,7 @@ impl Gate {
             } else if check.was_false {
                 check.evidence.insert_str(0, "it was false, but ");
             }
-        } else if check.status == Status::Violated
-            && Finding::shown_by(check).is_some_and(|finding| self.allows(&finding))
-        {
+        } else if self.allows(check) {
             check.policy = Some(Policy::Allowed);
             check.status = Status::Allowed;
         }
@@ -106,8 +114,7 @@ impl Gate {
                 Some(check) if check.status == Status::NotTested => &check.evidence,
                 Some(_) => continue,
             };
-            let clause = format!("the required property {name} was not tested");
-            gaps.push(Check::not_tested(CheckKind::Completion, clause, reason));
+            gaps.push(Check::not_tested(CheckId::Required(name.clone()), reason));
         }
         gaps
     }

@@ -5,7 +5,7 @@ use isrlab_sim::summary::MetricId::{self, *};
 
 /// A metric that summaries show.
 pub struct Headline {
-    /// The check of its harm has the same name.
+    /// It also identifies the check of its harm.
     pub metric: MetricId,
     /// `None` if no value of the metric counts as harm.
     pub harm: Option<Harm>,
@@ -20,16 +20,6 @@ pub struct Harm {
 }
 
 impl Headline {
-    /// Returns the row of a harm by the name of its check; `None` if no metric shows that harm.
-    pub fn of_harm(check: &str) -> Option<&'static Headline> {
-        HEADLINES.iter().find(|it| it.name() == check)
-    }
-
-    /// Returns the name of its metric, and of the check of its harm.
-    pub fn name(&self) -> &'static str {
-        self.metric.metric().name
-    }
-
     const fn above(self, threshold: f64, clause: &'static str) -> Self {
         Headline {
             harm: Some(Harm {

@@ -7,6 +7,7 @@
 //! Results do not depend on threads, workers or interrupts. Memory does not grow with the number of seeds.
 
 mod check;
+mod check_id;
 mod control;
 pub mod dask;
 mod error;
@@ -31,21 +32,19 @@ pub mod stats;
 mod sweep;
 mod unvalidated;
 
-pub use check::{
-    Check, CheckKind, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Violation,
-};
+pub use check::{Check, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Violation};
+pub use check_id::{CheckId, CheckKind, Fact};
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;
-pub use evaluate::{COARSE_LOAD, OVERLOAD};
+pub use evaluate::COARSE_LOAD;
 pub use exit::ExitCode;
 pub use finding::Finding;
 pub use gate::Gate;
 pub use headline::{HEADLINES, Harm, Headline};
-pub use isrlab_scenarios::EXPECTATION;
 pub use parts::{Finished, Parts};
 pub use plan::{Cell, Plan, Seeds, options, quoted};
 pub use real::{Reproduction, Row};
-pub use results::{CellResult, DROPPED_EXPECTATIONS, Results};
+pub use results::{CellResult, Results};
 pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};
 pub use statistic::{PROPORTIONS, Proportion, Statistic};
 

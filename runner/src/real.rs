@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::results::no_run_uses;
 use crate::{
-    Cell, Check, CheckKind, Gate, Headline, Outcome, Plan, Results, Run, RunRecord, Status,
+    Cell, Check, CheckId, CheckKind, Gate, Outcome, Plan, Results, Run, RunRecord, Status,
 };
 
 /// The reason why a real run has not tested a check.
@@ -134,9 +134,11 @@ impl RunRecord {
                 skip(check, &format!("{reason}; {}", check.evidence));
             }
         }
-        for it in scenario.invariants_under(&cell.spec.profile) {
-            let kind = CheckKind::Invariant;
-            checks.push(Check::not_tested(kind, it.name, NOT_OBSERVED));
+        for invariant in scenario.invariants_under(&cell.spec.profile) {
+            checks.push(Check::not_tested(
+                CheckId::Invariant(invariant.name),
+                NOT_OBSERVED,
+            ));
         }
         RunRecord { checks, ..record }
     }
@@ -167,20 +169,17 @@ fn skip(check: &mut Check, reason: &str) {
 /// Reduces a built-in check to the part that was observed. Returns whether any part remains.
 fn keep_observed(check: &mut Check) -> bool {
     // In a simulation, `unknown` rules out the known causes. Real brokers do not show most of those.
-    if check.cause == Cause::Unknown.name() {
-        check.cause.clear();
-    }
+    check.cause.take_if(|cause| *cause == Cause::Unknown);
     match check.kind {
         // A real run only waits for its clients, so the simulation must show whether that is enough.
         CheckKind::Settling if check.status == Status::Held => return false,
         CheckKind::Settling => check.evidence.insert_str(0, "in the simulation, "),
         CheckKind::SelfCheck => return check.violation.is_some(),
         CheckKind::Harm => {
-            return Headline::of_harm(&check.name)
-                .is_some_and(|it| is_observed(it.metric.metric()));
+            return matches!(check.id, CheckId::Harm(id) if is_observed(id.metric()));
         }
         CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
-        CheckKind::Guarantee if PROPERTIES.iter().all(|it| it.name() != check.name) => {
+        CheckKind::Guarantee if !PROPERTIES.iter().any(|&property| check.is(property)) => {
             skip(check, NOT_OBSERVED)
         }
         _ => {}

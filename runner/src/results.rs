@@ -9,17 +9,12 @@ use serde_json::json;
 use crate::fuzz::Search;
 use crate::stats::Moments;
 use crate::{
-    COARSE_LOAD, Check, CheckKind, CheckTotal, HEADLINES, Outcome, Plan, RunRecord, Statistic,
-    Status,
+    COARSE_LOAD, Check, CheckId, CheckKind, CheckTotal, Fact, HEADLINES, Outcome, Plan, RunRecord,
+    Statistic, Status,
 };
 
 /// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
 const FULL_CELLS_MAX: usize = 1_000;
-
-const INTERRUPTED: &str = "the runs were interrupted";
-
-/// The name of the check that replaces the expectations of a changed built-in scenario.
-pub const DROPPED_EXPECTATIONS: &str = "the built-in scenario dropped expectations";
 
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]
@@ -113,7 +108,7 @@ impl CellResult {
                 || record
                     .checks
                     .iter()
-                    .any(|check| check.name == headline.name());
+                    .any(|check| check.is(CheckId::Harm(headline.metric)));
             counts
                 .then(|| record.value(headline.metric))
                 .flatten()
@@ -249,7 +244,7 @@ impl Results {
             .collect();
         if cell.runs < plan.seeds.count {
             let evidence = format!("{} runs of this combination finished", cell.runs);
-            let check = Check::not_tested(CheckKind::Completion, INTERRUPTED, evidence);
+            let check = Check::not_tested(Fact::MissingRuns, evidence);
             totals.push(CheckTotal::new(check, plan.strict));
         }
         cell.outcome = Outcome::of(&totals);
@@ -265,11 +260,11 @@ impl Results {
         let violated = totals
             .iter()
             .filter(|total| total.check.violation.is_some());
-        let violated = Vec::from_iter(violated.map(|total| total.check.name.clone()));
+        let violated = Vec::from_iter(violated.map(|total| total.check.id.clone()));
         totals.retain(|CheckTotal { check, outcome, .. }| {
             check.kind > CheckKind::Guarantee
                 || *outcome > Outcome::Passed
-                || !(is_large || violated.contains(&check.name))
+                || !(is_large || violated.contains(&check.id))
         });
         totals.sort_by_key(|total| total.check.kind);
         self.checks
@@ -291,9 +286,8 @@ impl Results {
     pub(crate) fn unchecked(&self) -> impl Iterator<Item = &Expectation> {
         let scenario = &self.plan.scenario;
         scenario.expectations().iter().filter(|expectation| {
-            let (name, place) = (expectation.sentence(), scenario.location_of(expectation));
-            let mut checks = self.checks.iter().map(|it| &it.check);
-            self.is_complete() && !checks.any(|it| it.name == name && it.place == place)
+            let id = CheckId::Expectation(expectation.index());
+            self.is_complete() && self.about(id).next().is_none()
         })
     }
 
@@ -312,48 +306,46 @@ impl Results {
             checks.len(),
             self.plan.scenario.expectations().len()
         );
-        vec![Check::not_tested(
-            CheckKind::Premise,
-            DROPPED_EXPECTATIONS,
-            evidence,
-        )]
+        vec![Check::not_tested(Fact::DroppedExpectations, evidence)]
     }
 
     pub(crate) fn skipped(&self, expectation: &Expectation, reason: String) -> Check {
-        let name = expectation.sentence();
-        Check {
-            place: self.plan.scenario.location_of(expectation),
-            ..Check::not_tested(CheckKind::Expectation, name, reason)
-        }
+        Check::of_expectation(&self.plan.scenario, expectation, Status::NotTested, reason)
     }
 
     /// Adds the checks of the whole command. `planned` is the number of runs, if it was known in advance.
     pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Check>) -> Self {
         let plan = &self.plan;
-        let (name, status) = if self.is_complete() {
-            ("all runs finished", Status::Held)
+        let (fact, status) = if self.is_complete() {
+            (Fact::AllRunsFinished, Status::Held)
         } else {
-            (INTERRUPTED, Status::NotTested)
+            (Fact::MissingRuns, Status::NotTested)
         };
         let planned = planned.map_or(String::new(), |runs| format!(" of {runs}"));
         let evidence = format!("{}{planned} runs finished", self.runs_finished);
-        let mut checks = vec![Check::new(CheckKind::Completion, name, status, evidence)];
+        let mut checks = vec![Check::new(fact, status, evidence)];
         checks.extend(untested);
+
+        let gate = plan.gate.with_scenario(&plan.scenario);
         for unused in plan.scenario.unused_settings(&plan.axes) {
-            if plan.axes.iter().any(|axis| {
-                axis.key()
-                    .trim_start_matches("settings.")
-                    .starts_with(&unused.name)
-            }) {
+            let mut check = Check {
+                name: unused.label(),
+                place: unused.place,
+                ..Check::not_tested(CheckId::Setting(unused.name.clone()), unused.reason)
+            };
+            gate.apply(&mut check);
+            let mut varied = plan
+                .axes
+                .iter()
+                .map(|axis| axis.key().trim_start_matches("settings."));
+            if varied.any(|key| key.starts_with(&unused.name)) {
                 for cell in &mut self.cells {
                     cell.outcome = cell.outcome.max(Outcome::Skipped);
                 }
             }
-            checks.push(Check {
-                place: unused.place.clone(),
-                ..Check::not_tested(CheckKind::Setting, unused.label(), unused.reason)
-            });
+            checks.push(check);
         }
+
         self.checks.extend(
             checks
                 .into_iter()
@@ -365,7 +357,7 @@ impl Results {
     /// Reports `reason`, a clause, in place of an interruption.
     pub fn explain_missing_runs(&mut self, reason: &str) {
         for CheckTotal { check, .. } in &mut self.checks {
-            if check.kind == CheckKind::Completion && check.name == INTERRUPTED {
+            if check.is(Fact::MissingRuns) {
                 check.name = reason.to_owned();
             }
         }
@@ -374,6 +366,12 @@ impl Results {
     /// Returns the totals of one kind of check, in the order of the cells.
     pub fn of_kind(&self, kind: CheckKind) -> impl Iterator<Item = &CheckTotal> + Clone {
         self.checks.iter().filter(move |it| it.check.kind == kind)
+    }
+
+    /// Returns the totals of one subject, in the order of the cells.
+    pub fn about(&self, id: impl Into<CheckId>) -> impl Iterator<Item = &CheckTotal> {
+        let id = id.into();
+        self.checks.iter().filter(move |total| total.check.id == id)
     }
 
     /// Whether every run of the plan has finished.

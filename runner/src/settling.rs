@@ -6,9 +6,7 @@ use isrlab_sim::history::Recovery;
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::{CutShort, RunSummary};
 
-use crate::{Cell, Check, CheckKind, Status};
-
-const NAME: &str = "the run is long enough";
+use crate::{Cell, Check, CheckId, Fact, Status};
 
 /// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
 pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Check {
@@ -23,24 +21,24 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
         }
         Some(text) => (Status::NotTested, text),
     };
-    Check::new(CheckKind::Settling, NAME, status, evidence)
+    Check::new(Fact::LongEnough, status, evidence)
 }
 
 /// Whether an expected or allowed violation explains the reason.
 fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Check]) -> bool {
-    let is_allowed = |name: &str, cause: &str| {
+    let is_allowed = |id: CheckId, cause| {
         let mut allowed = checks.iter().filter(|it| it.status == Status::Allowed);
-        allowed.any(|it| it.kind.is_property() && it.name == name && it.cause == cause)
+        allowed.any(|check| check.id == id && check.cause == cause)
     };
     let guarantees = (summary.history.violations.iter())
         // A risk alone has no effect on the run.
         .filter(|violation| violation.property != Property::CandidatesComplete)
-        .filter(|it| is_allowed(it.property.name(), it.cause.name()))
+        .filter(|violation| is_allowed(violation.property.into(), Some(violation.cause)))
         .map(|it| (it.partition, it.at));
     // An invariant causes nothing, but it can describe the same change or outage.
     let is_outage = matches!(reason, CutShort::Outage(_) | CutShort::NoLeader(_));
     let invariants = (cell.spec.invariants.iter().zip(&summary.invariants))
-        .filter(|(invariant, _)| is_allowed(&invariant.name, ""))
+        .filter(|(invariant, _)| is_allowed(CheckId::Invariant(invariant.name.clone()), None))
         .filter_map(|(invariant, result)| {
             let it = result.violation.as_ref()?;
             let is_same = reason.at() == Some(it.at) || (is_outage && invariant.reads_outages());

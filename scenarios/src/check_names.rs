@@ -1,10 +1,15 @@
 //! The names that `--require`, `--allow` and the key `allow` accept.
 
+use std::iter::successors;
+
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
 use crate::file::ScenarioFile;
+use crate::kafka;
+use crate::properties::ENV_FILE;
+use crate::schema::SchemaNode;
 use crate::suggest::{did_you_mean, excerpt};
 
 /// Allows every violation that is not required to hold.
@@ -21,6 +26,8 @@ pub struct CheckNames<'a> {
     causes: Vec<&'a str>,
     /// The sentences of expectations.
     expectations: Vec<&'a str>,
+    /// Whether settings can be unused. A model has none.
+    has_settings: bool,
 }
 
 /// The error for a name that is not among the [`CheckNames`].
@@ -52,6 +59,7 @@ impl<'a> CheckNames<'a> {
             properties,
             causes: Cause::all().map(|cause| cause.name()).collect(),
             expectations: file.expectations.iter().map(|it| &*it.that).collect(),
+            has_settings: true,
         }
     }
 
@@ -66,8 +74,12 @@ impl<'a> CheckNames<'a> {
     /// Checks a name of `--allow` or of the key `allow`.
     ///
     /// # Errors
-    /// If no violation can have the name.
+    /// If no violation or unused setting can have the name.
     pub fn check_allowed(&self, name: &str) -> Result<(), UnknownName> {
+        if self.has_settings && is_setting(name) {
+            return Ok(());
+        }
+
         let mut properties = self.properties.clone();
         properties.extend(self.expectations.first().map(|_| EXPECTATION));
         let causes = [&self.causes[..], &self.expectations].concat();
@@ -85,6 +97,9 @@ impl<'a> CheckNames<'a> {
             if !self.expectations.is_empty() {
                 accepted += ", the sentence of an expectation";
             }
+            if self.has_settings {
+                accepted += ", the name of an unused setting";
+            }
             format!("{accepted}, or \"{ALLOW_ALL}\"")
         })
     }
@@ -92,6 +107,19 @@ impl<'a> CheckNames<'a> {
     fn accepted_properties(&self) -> String {
         format!("a property ({})", self.properties.join(", "))
     }
+}
+
+/// Whether a settings file or an override can have this name, with any prefix.
+///
+/// The setting need not be unused now: the key `allow` is read before the files of `--properties`.
+fn is_setting(name: &str) -> bool {
+    let mut names = successors(Some(name), |name| Some(name.split_once('.')?.1));
+    names.any(|name| {
+        kafka::is_setting(name)
+            || kafka::is_connect_setting(name)
+            || SchemaNode::section("settings").key(name).is_some()
+            || name == ENV_FILE
+    })
 }
 
 fn find(name: &str, names: &[&str], accepted: impl Fn() -> String) -> Result<(), UnknownName> {

@@ -20,7 +20,7 @@ use isrlab_reports::document::check::{
 };
 use isrlab_reports::document::play_command;
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE};
-use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, RunError, Status, quoted};
+use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, RunError, Status, quoted};
 use serde_json::json;
 
 use crate::progress::Display;
@@ -76,12 +76,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let mut checks = Vec::new();
     let results = match search(args, &request) {
         Err(error @ CheckError::Contradiction(_)) => {
-            let check = Check::new(
-                CheckKind::SelfCheck,
-                "the searches agree",
-                Status::Violated,
-                error.to_string(),
-            );
+            let check = Check::new(Fact::SearchesAgree, Status::Violated, error.to_string());
             checks.push(CheckTotal::new(check, request.strict));
             Results {
                 check: name,

@@ -142,7 +142,7 @@ fn replay() {
     );
     has_fields(
         &total["check"],
-        &["kind", "name", "status", "cause", "evidence", "place"],
+        &["id", "kind", "name", "status", "cause", "evidence", "place"],
     );
     let manifest = format!("{}/manifest.json", json["folder"].as_str().unwrap());
     assert_eq!(json["command"], lab.json(&manifest)["command"]);

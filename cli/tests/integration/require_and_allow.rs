@@ -206,3 +206,35 @@ fn the_library_has_both_options() {
     assert_eq!(require("exact").unwrap().outcome, Outcome::Incomplete);
     assert!(require("smal").is_err());
 }
+
+#[test]
+fn only_its_own_name_excuses_an_unused_setting() {
+    for (allow, options, code) in [
+        ("'small'", "", 3),
+        ("'all'", "", 3),
+        ("'small'", "--allow max.poll.records", 3),
+        (
+            "'small'",
+            "--allow max.poll.records --allow isolation.level",
+            0,
+        ),
+        (
+            "['small', 'isolation.level']",
+            "--allow max.poll.records",
+            0,
+        ),
+    ] {
+        let lab = lab(allow);
+        lab.write("c.toml", lab.read("c.toml") + "consumer = [{ name = 'c' }]");
+        lab.write(
+            "consumer.properties",
+            "auto.offset.reset=earliest\nmax.poll.records=200\nisolation.level=read_committed",
+        );
+        for command in RUNS {
+            let command = format!("{command} --strict --properties consumer.properties {options}");
+            run_in(&lab, &command)
+                .code(code)
+                .out_has("isolation.level is not used");
+        }
+    }
+}

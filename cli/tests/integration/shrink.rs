@@ -47,7 +47,7 @@ fn shrunk(text: &str) -> Shrunk {
     let text = shrunk.scenario.source_text();
     let reloaded = Scenario::parse(text, "shrunk").unwrap();
     assert!(
-        Finding::all_in(&checks(&reloaded, profile).unwrap()).contains(&finding),
+        Finding::all_in(&checks(&reloaded, profile).unwrap()).contains(&shrunk.finding),
         "{text}"
     );
     for fault in &shrunk.scenario.file().faults {

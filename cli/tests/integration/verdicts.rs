@@ -385,3 +385,26 @@ fn an_expected_risk_does_not_excuse_the_loss() {
         .code(1)
         .out_has("✗ The property committed-is-kept");
 }
+
+#[test]
+fn a_search_tells_expectations_with_one_sentence_apart() {
+    run("fuzz same-sentence-holds.toml --seeds 12 --strict").code(0);
+
+    // The search drops the first expectation in the second file, so the failing one moves.
+    let lab = lab();
+    let text = lab.read("same-sentence.toml");
+    lab.write(
+        "moved.toml",
+        text.replace("holds = \"records_lost == 0\"", "violates = 'recovers'"),
+    );
+    for name in ["same-sentence", "moved"] {
+        run_in(
+            &lab,
+            &format!("fuzz {name}.toml --seeds 12 --strict --out {name}"),
+        )
+        .code(1)
+        .out_has(&format!("It is written at {name}.toml:12."));
+        let shrunk = lab.read(&format!("{name}/expectation.toml"));
+        assert!(shrunk.contains("unavailable_ms_max <= 2s") && !shrunk.contains("records_lost"));
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_runner::{Cell, Check, CheckKind, RunError, RunRecord, Status, simulate};
+use isrlab_runner::{Cell, Check, CheckKind, Fact, RunError, RunRecord, Status, simulate};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
 use isrlab_sim::history::{Recovery, Violation};
@@ -163,7 +163,7 @@ impl<'a> Trigger<'a> {
         for check in checks.filter(|it| is_disturbed && it.status == Status::Violated) {
             // Nothing excuses a lost or duplicated record.
             if check.kind == CheckKind::Expectation
-                || (check.name == Property::Recovers.name() && !self.is_stuck(run))
+                || (check.is(Property::Recovers) && !self.is_stuck(run))
             {
                 check.status = Status::NotTested;
             }
@@ -184,15 +184,15 @@ impl<'a> Trigger<'a> {
             .exited
             .iter()
             .map(|id| format!("see {id}.log and {id}.out"));
-        for (name, reasons) in [
-            ("a process of Kafka ended without a fault", exited.collect()),
-            ("the machine was too slow", disturbances.clone()),
-            ("a step of the scenario never happened", missed),
-            ("the run cannot show the simulated violation", untested),
+        for (fact, reasons) in [
+            (Fact::ProcessEnded, exited.collect()),
+            (Fact::SlowMachine, disturbances.clone()),
+            (Fact::MissedStep, missed),
+            (Fact::ViolationUnobservable, untested),
         ] {
             if !reasons.is_empty() {
                 let evidence = reasons.join("; ");
-                let check = Check::not_tested(CheckKind::Completion, name, evidence);
+                let check = Check::not_tested(fact, evidence);
                 record.checks.push(check);
             }
         }

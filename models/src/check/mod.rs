@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub use expected::{Comparison, ExpectedResult, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
-use isrlab_runner::{CheckKind, Finding, Gate};
+use isrlab_runner::{CheckId, Gate, Status};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
 pub use results::{Cell, Glossary, ProfileResult, Results, Sentence};
@@ -110,11 +110,9 @@ impl Request {
 
     /// Whether the gate excuses a violation of this guarantee.
     pub(crate) fn allows(&self, property: &str) -> bool {
-        self.gate.allows(&Finding {
-            kind: CheckKind::Guarantee,
-            property: property.to_owned(),
-            cause: String::new(),
-        })
+        let id = CheckId::Model(property.to_owned());
+        self.gate
+            .allows(&isrlab_runner::Check::new(id, Status::Violated, ""))
     }
 
     /// Whether the user asks for a counterexample to this property: by its name, or else because it is a guarantee.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, StopReason, Verdict};
-use isrlab_runner::{Check, CheckKind, CheckTotal, Gate, Status};
+use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status};
 use itertools::Itertools;
 use serde::Serialize;
 
@@ -347,24 +347,18 @@ impl Results {
         });
         let stopped = self.reached_limit().map(|reason| {
             Check::new(
-                CheckKind::Completion,
-                "all searches are complete",
+                Fact::SearchesComplete,
                 Status::NotTested,
                 format!("stopped by {reason}"),
             )
         });
-        let gaps = self
-            .untested
-            .iter()
-            .map(|name| (CheckKind::Premise, name.as_str()));
-        let gaps = gaps.filter(|_| !self.matrix.is_empty());
-        let gaps =
-            gaps.map(|(kind, name)| Check::new(kind, name, Status::NotTested, "never tested"));
+        let gaps = self.untested.iter().filter(|_| !self.matrix.is_empty());
+        let gaps = gaps.map(|name| Check {
+            kind: CheckKind::Premise,
+            ..Check::not_tested(CheckId::Model(name.clone()), "never tested")
+        });
         let unconfirmed = self.unconfirmed().map(|cell| {
-            let name = format!(
-                "the violation of {} under {} is confirmed or refuted",
-                cell.property, cell.profile
-            );
+            let id = CheckId::Unconfirmed(cell.property.clone(), cell.profile.clone());
             let steps = self.trace(cell).map_or(UNCONFIRMED.to_owned(), &story);
             let is_allowed = self
                 .sentences
@@ -375,7 +369,7 @@ impl Results {
             } else {
                 Status::NotTested
             };
-            Check::new(CheckKind::Premise, name, status, steps)
+            Check::new(id, status, steps)
         });
         results
             .chain(self.untested_requirements())
@@ -434,15 +428,11 @@ impl Results {
 
     /// Returns the check of a cell. Its status is `Violated` only if it fails.
     fn check_of(&self, cell: &Cell) -> Check {
+        let id = CheckId::Model(cell.property.clone());
         let is_changed = cell.comparison.is_changed();
         if self.survey && is_changed {
             let evidence = cell.comparison.to_string();
-            return Check::new(
-                CheckKind::Guarantee,
-                &cell.property,
-                Status::Violated,
-                evidence,
-            );
+            return Check::new(id, Status::Violated, evidence);
         }
         let kind = match cell.kind {
             PropertyKind::Guarantee => CheckKind::Guarantee,
@@ -462,7 +452,10 @@ impl Results {
             Verdict::Inconclusive if cell.is_unconfirmed => (Status::NotTested, UNCONFIRMED),
             Verdict::Inconclusive => (Status::NotTested, "the search ended early"),
         };
-        let mut check = Check::new(kind, &cell.property, status, evidence);
+        let mut check = Check {
+            kind,
+            ..Check::new(id, status, evidence)
+        };
         self.gate.apply(&mut check);
         check
     }

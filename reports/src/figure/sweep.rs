@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::{CellResult, Results, Statistic};
+use isrlab_runner::{CellResult, CheckId, Results, Statistic};
 use isrlab_sim::summary::metric::Unit;
 use itertools::Itertools;
 
@@ -148,17 +148,12 @@ impl<'a> MetricPlot<'a> {
         if groups.len() > COLUMNS || groups.iter().all(|group| group.is_constant) {
             groups.retain(|group| !group.is_constant);
         }
-        let Results {
-            plan,
-            cells,
-            checks,
-            ..
-        } = grid.results;
+        let Results { plan, cells, .. } = grid.results;
         let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
-        let expectations = plan.scenario.expectations().iter().filter(|it| {
-            let checked = checks
-                .iter()
-                .filter(|total| total.check.name == it.sentence());
+        let expectations = plan.scenario.expectations().iter().filter(|expectation| {
+            let checked = grid
+                .results
+                .about(CheckId::Expectation(expectation.index()));
             checked.filter_map(|total| total.cell).dedup().count() == cells.len()
         });
         let limits = expectations

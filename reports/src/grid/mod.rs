@@ -6,7 +6,7 @@ mod region;
 use std::collections::BTreeMap;
 
 use isrlab_runner::stats::Interval;
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results, Statistic};
+use isrlab_runner::{CellResult, CheckId, HEADLINES, Results, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::{LOG_SCALE, Quantity};
@@ -119,16 +119,12 @@ impl<'a> Grid<'a> {
     /// Returns the metrics of `--plot` and of the expectations, and then the most serious ones that differ between cells.
     pub(crate) fn metrics(&self) -> Vec<Statistic> {
         let plan = &self.results.plan;
-        let is_checked = |kind, name: &str| {
-            self.results
-                .of_kind(kind)
-                .any(|it| it.cell.is_some() && it.check.name == name)
-        };
+        let is_checked = |id: CheckId| self.results.about(id).any(|total| total.cell.is_some());
         let expected = plan
             .scenario
             .expectations()
             .iter()
-            .filter(|it| is_checked(CheckKind::Expectation, it.sentence()));
+            .filter(|expectation| is_checked(CheckId::Expectation(expectation.index())));
         let mut metrics = plan
             .plots
             .iter()
@@ -141,7 +137,7 @@ impl<'a> Grid<'a> {
             is_set(MetricId::UtilisationPercentMax) || is_set(MetricId::ThrottledMaxMs);
         let serious = HEADLINES
             .iter()
-            .filter(|it| it.harm.is_none() || is_checked(CheckKind::Harm, it.name()));
+            .filter(|row| row.harm.is_none() || is_checked(CheckId::Harm(row.metric)));
         for metric in has_limits
             .then_some(MetricId::RecoveryMs)
             .into_iter()

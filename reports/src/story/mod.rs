@@ -144,10 +144,7 @@ impl Story {
 
 /// Returns the partition in the `of` of a failed expectation.
 fn named_partition(scenario: &Scenario, run: LoggedRun<'_>, check: &Check) -> Option<String> {
-    let mut expectations = scenario.expectations().iter();
-    let subject = expectations
-        .find(|it| it.sentence() == check.name)?
-        .subject()?;
+    let subject = scenario.expectations()[check.id.expectation()?].subject()?;
     let mut names = run.log.layout.partitions.iter().map(ToString::to_string);
     names.find(|name| name == subject)
 }
@@ -178,17 +175,17 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
         .map(|it| SimTime::from_nanos(it.at_ns))
     {
         // A loss is complete when a broker leads without the records.
-        Some(at) if check.name == Property::AcknowledgedIsKept.name() => {
+        Some(at) if check.is(Property::AcknowledgedIsKept) => {
             let mut later = run.log.changes.iter().filter(|it| it.0 >= at);
             let takeover = later.find(|it| matches!(it.1, Change::Role(role) if role.leads && role.partition == partition));
             takeover.map_or(end, |it| it.0)
         }
-        Some(at) if check.name != Property::Recovers.name() => at,
+        Some(at) if !check.is(Property::Recovers) => at,
         _ => end,
     };
     let until = last + SENTENCE_WINDOW;
     let mut steps = explain(run, Some(Focus { partition, until }));
-    if check.violation.is_some() && check.name == Property::StaysInIsr.name() {
+    if check.violation.is_some() && check.is(Property::StaysInIsr) {
         let index = steps.partition_point(|step| step.at < last);
         steps.splice(index..index, removal_reasons(run, partition, last));
     }
@@ -275,7 +272,7 @@ fn other_partitions(
 /// Returns the headline and the last paragraph.
 fn describe_violation(check: &Check, violation: &Violation) -> (String, String) {
     let property = &check.name;
-    let cause = &check.cause;
+    let cause = check.cause.map_or("", Cause::name);
     let partition = &violation.partition;
     if let Some(invariant) = &violation.invariant {
         return (
@@ -287,10 +284,10 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
         0 => String::new(),
         records => format!(" for {}", counted(records, "record")),
     };
-    let is_destroyed = [Cause::DiskLoss.name(), Cause::PowerLoss.name()].contains(&cause.as_str());
+    let is_destroyed = matches!(check.cause, Some(Cause::DiskLoss | Cause::PowerLoss));
     let allowance = match &violation.allowed_by {
         Some(setting) => format!(" {setting} allows this."),
-        None if is_destroyed && property == Property::AcknowledgedIsKept.name() => " But fewer than min.insync.replicas copies were destroyed, so the records should have survived.".to_owned(),
+        None if is_destroyed && check.is(Property::AcknowledgedIsKept) => " But fewer than min.insync.replicas copies were destroyed, so the records should have survived.".to_owned(),
         None => String::new(),
     };
     (

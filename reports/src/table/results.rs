@@ -97,7 +97,7 @@ impl<'a> CheckRow<'a> {
             outcome: total.outcome,
             runs: total.runs,
             seed: total.seed,
-            cause: &check.cause,
+            cause: check.cause.map_or("", |cause| cause.name()),
             allowed_by: violation.and_then(|it| it.allowed_by.as_deref()),
             time_ms: violation.map(|it| Millis(it.at_ns)),
             records: violation.map(|it| it.records),

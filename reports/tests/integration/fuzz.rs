@@ -53,9 +53,9 @@ fn a_budget_gives_the_results_of_a_number_of_seeds() {
 fn slow_starts_leave_time_to_test_recovery() {
     let brokers = "broker = [{ id = 1, startup.time = \"90s\" }, { id = 2, recovery.time = \"90s\" }, { id = 3 }]";
     let mut results = search(&TEXT.replace("brokers = 3", brokers), 10, 2, None);
-    results.checks.retain(|it| {
-        it.check.name == Property::Recovers.name() && it.check.status > Status::NotTested
-    });
+    results
+        .checks
+        .retain(|it| it.check.is(Property::Recovers) && it.check.status > Status::NotTested);
     let tested: u64 = results.checks.iter().map(|it| it.runs).sum();
     assert!(2 * tested > results.runs_finished, "{tested}");
 }

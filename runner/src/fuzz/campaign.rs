@@ -20,13 +20,13 @@ use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::generate::Sequence;
+use super::generate::{Sequence, kept_expectations};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
 use crate::{
-    Cell, Check, CheckKind, CheckTotal, Control, Finding, Finished, Outcome, Parts, Plan, RunError,
-    Sampling, Status, parallel, run,
+    Cell, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finding, Finished, Outcome, Parts,
+    Plan, RunError, Sampling, Status, parallel, run,
 };
 
 /// The number of seeds between two updates of the corpus.
@@ -37,14 +37,6 @@ pub const CAMPAIGN_SEEDS: usize = 32_768;
 const CHECKED_SEEDS: u64 = 16;
 /// One in this many seeds runs for its whole duration, to reach late timers such as leader balancing.
 const WHOLE_ONE_IN: u64 = 32;
-
-/// The name of the check that counts the runs that were cut short. `recovers` judges them.
-pub const CUT_SHORT: &str = "runs that were cut short";
-/// The name of the check of a run that ended in an error.
-const REFUSED: &str = "a scenario could not be simulated";
-
-/// The name of the check of a run in which isrlab panicked. The cause is the place in the source code.
-pub const PANIC: &str = "panic";
 
 pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
     Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strict)
@@ -99,8 +91,8 @@ pub struct Example {
 }
 
 /// Returns the number of examples to keep. An unknown cause can hide several bugs.
-fn examples_max(cause: &str) -> u64 {
-    if cause == Cause::Unknown.name() { 3 } else { 1 }
+fn examples_max(cause: Option<Cause>) -> u64 {
+    if cause == Some(Cause::Unknown) { 3 } else { 1 }
 }
 
 impl Example {
@@ -112,6 +104,22 @@ impl Example {
         }
     }
 
+    /// Returns its finding as a run of `text` has it. That text lacks some expectations of the `plan`, so their indices differ.
+    pub fn finding_in_text(&self, plan: &Plan) -> Finding {
+        let profile = plan
+            .profiles
+            .iter()
+            .find(|profile| profile.name() == self.profile);
+        let mut kept = profile
+            .into_iter()
+            .flat_map(|profile| kept_expectations(&plan.scenario, profile));
+        let index = kept.position(|kept| self.finding.id == CheckId::Expectation(kept.index()));
+        Finding {
+            id: index.map_or(self.finding.id.clone(), CheckId::Expectation),
+            ..self.finding.clone()
+        }
+    }
+
     /// Keeps the lowest seeds of a finding.
     pub(super) fn add_to(self, examples: &mut Vec<Example>) {
         let (finding, mut count) = (self.finding.clone(), 0);
@@ -120,7 +128,7 @@ impl Example {
         examples.insert(index, self);
         examples.retain(|example| {
             count += u64::from(example.finding == finding);
-            example.finding != finding || count <= examples_max(&finding.cause)
+            example.finding != finding || count <= examples_max(finding.cause)
         });
     }
 }
@@ -240,15 +248,17 @@ impl Attempt {
                     ..run?
                 }
             }
-            Ok(Err(reason)) => attempt.checks.push(Check::not_tested(
-                CheckKind::Premise,
-                REFUSED,
-                reason.to_string(),
-            )),
-            Err(Panic { location, message }) => attempt.checks.push(Check {
-                cause: location,
-                ..Check::new(CheckKind::SelfCheck, PANIC, Status::Violated, message)
-            }),
+            Ok(Err(reason)) => attempt
+                .checks
+                .push(Check::not_tested(Fact::ScenarioRefused, reason.to_string())),
+            Err(Panic { location, message }) => {
+                let evidence = format!("{message} (at {location})");
+                attempt.checks.push(Check::new(
+                    CheckId::Panic(location),
+                    Status::Violated,
+                    evidence,
+                ));
+            }
         }
         Some(attempt)
     }
@@ -265,23 +275,18 @@ impl Attempt {
             return Some("records failed even without a fault".into());
         }
         let untested = self.checks.iter().find_map(|check| {
-            if is_counter(check) {
+            if check.is(Fact::RunsCutShort) {
                 return Some(check.evidence.clone());
             }
             let is_needed = check.outcome(true) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
-                || (has_faults && check.name == Property::Recovers.name())
-                || check.name == Property::AcknowledgedIsKept.name();
+                || (has_faults && check.is(Property::Recovers))
+                || check.is(Property::AcknowledgedIsKept);
             (check.status == Status::NotTested && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
         });
         untested.or(self.exposure.gap(faults, partitions).map(String::from))
     }
-}
-
-/// Whether a check only counts the runs of a search, and so tests nothing.
-pub fn is_counter(check: &Check) -> bool {
-    check.kind == CheckKind::Premise && check.name == CUT_SHORT
 }
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
@@ -404,11 +409,7 @@ impl Campaign {
             // A sequence that violates a property has its answer.
             let inconclusive = gap.clone().filter(|_| findings.is_empty());
             if let Some(reason) = too_short.or(inconclusive) {
-                let check = Check::not_tested(
-                    CheckKind::Premise,
-                    "a classic fault sequence was not fully tested",
-                    reason.as_str(),
-                );
+                let check = Check::not_tested(Fact::ClassicUntested, reason.as_str());
                 CheckTotal::new(check, plan.strict).add_to(&mut self.checks);
             }
             self.classics.push(ClassicResult {
@@ -495,7 +496,7 @@ impl Campaign {
                 .record
                 .checks
                 .into_iter()
-                .filter_map(|check| for_search(check, plan, scenario))
+                .filter_map(|check| for_search(check, plan, cell))
             {
                 gate.apply(&mut check);
                 if !checks.contains(&check) {
@@ -520,33 +521,32 @@ type Draw<'a> = &'a dyn Fn() -> Result<Scenario, LoadError>;
 type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Attempt>, RunError>;
 
 /// Adapts the check of a random scenario to the plan. Random faults do harm, and some have no effect.
-fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> {
-    match check.kind {
-        CheckKind::Harm | CheckKind::Start => return None,
-        CheckKind::Settling => {
-            return (check.status != Status::Held)
-                .then(|| Check::new(CheckKind::Premise, CUT_SHORT, Status::Held, check.evidence));
+fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
+    match &check.id {
+        _ if matches!(check.kind, CheckKind::Harm | CheckKind::Start) => None,
+        // Such runs are only counted, because `recovers` judges them.
+        CheckId::Fact(Fact::LongEnough) => (check.status != Status::Held)
+            .then(|| Check::new(Fact::RunsCutShort, Status::Held, check.evidence)),
+        CheckId::Fault(name) => {
+            let faults = &drawn.scenario.file().faults;
+            let fault = faults.iter().find(|fault| fault.name == *name)?;
+            Some(Check::new(
+                CheckId::FaultKind(fault.kind),
+                check.status,
+                check.evidence,
+            ))
         }
-        CheckKind::Fault => {
-            let fault = drawn
-                .file()
-                .faults
-                .iter()
-                .find(|fault| fault.name == check.name)?;
-            check.kind = CheckKind::Probe;
-            check.name = fault.kind.name();
+        CheckId::Expectation(index) => {
+            let written =
+                kept_expectations(&plan.scenario, plan.profile(drawn.number)).nth(*index)?;
+            Some(Check {
+                id: CheckId::Expectation(written.index()),
+                place: plan.scenario.location_of(written),
+                ..check
+            })
         }
-        CheckKind::Expectation => {
-            let written = plan
-                .scenario
-                .expectations()
-                .iter()
-                .find(|it| it.sentence() == check.name);
-            check.place = written.map_or(String::new(), |it| plan.scenario.location_of(it));
-        }
-        _ => {}
+        _ => Some(check),
     }
-    Some(check)
 }
 
 #[cfg(test)]
@@ -579,8 +579,8 @@ fuzz.kinds = ['crash', 'pause']";
         fuzzer.add_up([Ok((0, campaign))].into_iter()).unwrap()
     }
 
-    fn has(results: &Results, name: &str) -> bool {
-        results.checks.iter().any(|it| it.check.name == name)
+    fn has(results: &Results, fact: Fact) -> bool {
+        results.about(fact).next().is_some()
     }
 
     #[test]
@@ -594,22 +594,21 @@ fuzz.kinds = ['crash', 'pause']";
             (results.runs_finished, results.outcome()),
             (5, Outcome::Bug)
         );
-        assert!(has(&results, "a scenario could not be simulated"));
+        assert!(has(&results, Fact::ScenarioRefused));
         let example = &results.search.unwrap().examples[0];
         assert_eq!(
             (example.finding.property.as_str(), example.seed),
-            (PANIC, 6)
+            ("panic", 6)
         );
     }
 
     #[test]
     fn a_search_says_if_no_run_tested_recovery() {
-        let gap = "no run tested recovery";
+        let gap = Fact::RecoveryUntested;
         assert!(!has(&search(Campaign::simulate), gap));
         let results = search(|campaign, plan, cell, control| {
             let mut run = campaign.simulate(plan, cell, control)?.unwrap();
-            run.checks
-                .retain(|check| check.name != Property::Recovers.name());
+            run.checks.retain(|check| !check.is(Property::Recovers));
             Ok(Some(run))
         });
         assert!(has(&results, gap));

@@ -11,10 +11,7 @@ mod corpus;
 mod generate;
 mod search;
 
-pub use campaign::{
-    BATCH_SEEDS, CAMPAIGN_SEEDS, CUT_SHORT, Campaign, ClassicResult, Example, PANIC, is_counter,
-    shorten,
-};
+pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example, shorten};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};
 pub use search::{Fuzzer, Search, heavy_load};

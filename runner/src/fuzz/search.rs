@@ -18,8 +18,8 @@ use crate::folder::CommandKind;
 use crate::parts::SAVE_INTERVAL;
 use crate::plan::RUNS_MAX;
 use crate::{
-    CellResult, Check, CheckKind, CheckTotal, Control, Finished, Parts, Plan, Results, RunError,
-    Status, options,
+    CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
+    Results, RunError, Status, options,
 };
 
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
@@ -256,34 +256,31 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
     let lacks = |property: Property| {
         let checks = totals.iter().map(|total| &total.check);
         let coarse = checks.filter(|check| check.evidence == Load::NOT_TESTED);
-        !tested().chain(coarse).any(|it| it.name == property.name())
+        !tested().chain(coarse).any(|check| check.is(property))
     };
-    let gap = |kind, name: &str, reason| Check::not_tested(kind, name, reason);
     let mut gaps = Vec::from_iter(
         generator(plan, cell)
             .kinds()
             .iter()
-            .map(|kind| gap(CheckKind::Probe, &kind.name(), "it never had an effect")),
+            .map(|kind| Check::not_tested(CheckId::FaultKind(*kind), "it never had an effect")),
     );
     for invariant in plan.scenario.invariants_under(plan.profile(cell)) {
-        gaps.push(gap(
-            CheckKind::Invariant,
-            &invariant.name,
+        gaps.push(Check::not_tested(
+            CheckId::Invariant(invariant.name),
             "it names a fault that random faults have replaced",
         ));
     }
     if lacks(Property::AcknowledgedIsKept) {
-        gaps.push(gap(
-            CheckKind::Completion,
-            "no record was acknowledged",
+        gaps.push(Check::not_tested(
+            Fact::NothingAcknowledged,
             "the cluster needs a [[producer]] that can write",
         ));
     }
     if !tested().any(|check| check.kind == CheckKind::Probe) {
-        gaps.push(gap(CheckKind::Completion, "no fault had an effect", ""));
+        gaps.push(Check::not_tested(Fact::NoFaultHadEffect, ""));
     }
     if lacks(Property::Recovers) {
-        gaps.push(gap(CheckKind::Premise, "no run tested recovery", ""));
+        gaps.push(Check::not_tested(Fact::RecoveryUntested, ""));
     }
     gaps.extend(plan.gate.untested(totals.iter().map(|total| &total.check)));
     gaps

@@ -23,7 +23,7 @@ pub use oracle::checks;
 use search::{Margin, Search};
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckKind, Control, EXPECTATION, Finding, RunError};
+use crate::{Check, CheckId, Control, Finding, RunError};
 
 /// The search ends after this many runs. The last steps add a few more.
 const RUNS_MAX: usize = 4_000;
@@ -62,7 +62,7 @@ pub struct Shrunk {
     pub scenario: Scenario,
     /// The profile of all runs.
     pub profile: Profile,
-    /// The failure that every accepted change kept.
+    /// The failure that every accepted change kept, as a run of `scenario` has it.
     pub finding: Finding,
     /// The result of running `scenario`.
     pub checks: Vec<Check>,
@@ -120,9 +120,9 @@ impl Shrunk {
     pub fn file_expecting_violations(&self) -> ScenarioFile {
         let mut file = self.scenario.file().clone();
         let mut findings = Finding::all_in(&self.checks);
-        findings.retain(|finding| finding.property != EXPECTATION);
+        findings.retain(|finding| finding.id.expectation().is_none());
         let tables = findings.into_iter().map(|finding| {
-            let cause = Some(finding.cause).filter(|cause| !cause.is_empty());
+            let cause = finding.cause.map(|cause| cause.name().to_owned());
             let because = (cause.as_ref()).map_or(String::new(), |cause| format!(" ({cause})"));
             Expect {
                 that: format!("the run violates {}{because}", finding.property),
@@ -148,7 +148,13 @@ pub fn shrink(
     control: Control<'_>,
 ) -> Result<Shrunk, RunError> {
     let start = prepare(scenario, profile, finding)?;
-    let oracle = Oracle::new(&start, profile, finding, control)?;
+    // A failed expectation is now the only one.
+    let mut finding = finding.clone();
+    if let CheckId::Expectation(index) = &mut finding.id {
+        *index = 0;
+    }
+
+    let oracle = Oracle::new(&start, profile, &finding, control)?;
     let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
     let mut search = Search::new(start, &fails, control.stop);
     search.keeps_promises = oracle.has_unknown_cause();
@@ -196,48 +202,41 @@ fn prepare(
     finding: &Finding,
 ) -> Result<Scenario, RunError> {
     let mut file = scenario.file_under(profile);
-    let applying = scenario.expectations().iter().filter(|expectation| {
-        finding.property == EXPECTATION
-            && expectation.sentence() == finding.cause
-            && expectation.applies_to(profile)
-    });
-    let checks = if finding.property == EXPECTATION {
-        checks(scenario, profile)?
-    } else {
-        Vec::new()
-    };
-    let tables = applying.map(|expectation| {
-        let table = file.expectations[expectation.index()].clone();
+    let mut tables = std::mem::take(&mut file.expectations);
+    let Finding {
+        property, detail, ..
+    } = finding;
+    let failed = finding
+        .id
+        .expectation()
+        .and_then(|index| scenario.expectations().get(index));
+    if let Some(expectation) = failed {
+        let table = tables.swap_remove(expectation.index());
+        if table.violates.is_some() && table.at.is_none() {
+            return Err(RunError::refused(format!(
+                "\"{detail}\" expects a violation that does not happen, so there is no failure to shrink"
+            )));
+        }
+
         // Another operand of `&&` would be another failure.
-        let place = scenario.location_of(expectation);
-        let check = checks
-            .iter()
-            .find(|it| it.name == finding.cause && it.place == place);
-        let clause = check.and_then(|it| expectation.failed_clause(&it.evidence));
-        Expect {
+        let checks = checks(scenario, profile)?;
+        let check = checks.iter().find(|check| check.id == finding.id);
+        let clause = check.and_then(|check| expectation.failed_clause(&check.evidence));
+        file.expectations.push(Expect {
             under: Vec::new(),
             given: table.given.filter(|_| expectation.is_conditional()),
             holds: clause.map(str::to_owned).or(table.holds),
             ..table
-        }
-    });
-    file.expectations = tables.collect();
-    let expects_violation = |table: &Expect| table.violates.is_some() && table.at.is_none();
-    if file.expectations.iter().any(expects_violation) {
-        return Err(RunError::refused(format!(
-            "\"{}\" expects a violation that does not happen, so there is no failure to shrink",
-            finding.cause
-        )));
+        });
     }
-    file.title = match finding.property.as_str() {
-        EXPECTATION => format!("An expectation fails: {}", finding.cause),
-        name if finding.kind == CheckKind::Invariant => {
-            format!("The invariant {name} is violated")
-        }
-        property => format!("{property} is violated (cause: {})", finding.cause),
+
+    file.title = match finding.id {
+        CheckId::Expectation(_) => format!("An expectation fails: {detail}"),
+        CheckId::Invariant(_) => format!("The invariant {property} is violated"),
+        _ => format!("{property} is violated (cause: {detail})"),
     };
     file.compare_only(profile);
-    file.retain_invariants(|name| name == finding.property);
+    file.retain_invariants(|name| finding.id == CheckId::Invariant(name.to_owned()));
     file.summary = None;
     file.about = None;
     file.sweep = None;

@@ -86,7 +86,7 @@ impl<'a> Oracle<'a> {
                 _ if finding.kind == CheckKind::Invariant => Guard::None,
                 _ => Guard::SameValues(values(&checks)),
             };
-        } else if finding.cause == Cause::Unknown.name() {
+        } else if finding.cause == Some(Cause::Unknown) {
             oracle.guard = Guard::UnknownCause;
         }
         Ok(oracle)

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::Path;
 
-use isrlab_runner::{CheckKind, Outcome, Plan, Results, Run, Sampling, Status};
+use isrlab_runner::fuzz::Fuzzer;
+use isrlab_runner::{CheckKind, Control, Outcome, Parts, Plan, Results, Run, Sampling, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -294,6 +295,69 @@ fn a_comment_a_name_or_a_default_changes_no_verdict() {
             ("fails", before.0 == Outcome::Failed),
         ])
     });
+}
+
+/// Does what `isrlab fuzz --strict --seeds 1` does.
+fn fuzz(scenario: &Scenario) -> Results {
+    let plan = Plan {
+        strict: true,
+        ..Plan::replay(scenario.clone(), "case")
+    };
+    let fuzzer = Fuzzer::new(plan, None, false);
+    let folder = tempfile::tempdir().unwrap();
+    let parts = Parts::open(&fuzzer.plan, folder.path(), Control::default()).unwrap();
+    fuzzer.run(&parts).unwrap()
+}
+
+#[test]
+fn one_sentence_for_all_expectations_changes_no_verdict() {
+    let cases = scenarios(|file| {
+        // A search drops this one, so the others move.
+        file.expectations.push(Expect {
+            that: "the cluster is stuck".into(),
+            violates: Some("recovers".into()),
+            ..Expect::default()
+        });
+        expect(file, "records_lost == 0");
+        expect(file, "unavailable_ms_max <= 2s");
+        file.fuzz = Some(Fuzz {
+            kinds: vec![FaultKind::Pause],
+            ..Fuzz::default()
+        });
+    });
+    // A search takes several runs, so fewer cases get one.
+    relation(
+        "sentence",
+        (cases, prop::bool::weighted(0.15)),
+        |case, is_search| {
+            let reworded = case.edit(|file| {
+                for table in &mut file.expectations {
+                    table.that = "all is well".into();
+                }
+            });
+            let [before, after] = [&case.0, &reworded.0].map(|scenario| {
+                let results = if is_search {
+                    fuzz(scenario)
+                } else {
+                    replay(scenario).1
+                };
+                let totals = results.checks.into_iter();
+                Vec::from_iter(totals.map(|total| (total.check.id, (total.outcome, total.runs))))
+            });
+            prop_assert_eq!(&before, &after);
+
+            let has = |wanted| {
+                before
+                    .iter()
+                    .any(|(id, (outcome, _))| id.expectation().is_some() && *outcome == wanted)
+            };
+            let is_mixed = has(Outcome::Passed) && has(Outcome::Failed);
+            Ok([
+                ("mixed verdicts in a replay", is_mixed && !is_search),
+                ("mixed verdicts in a search", is_mixed && is_search),
+            ])
+        },
+    );
 }
 
 /// The other topic has one replica. Otherwise its records would end the waits of shared fetches.

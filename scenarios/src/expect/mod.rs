@@ -245,9 +245,14 @@ impl Expectation {
     }
 
     /// Returns the property in `violates` and the time in `at`, if it has both.
-    pub fn violation_at(&self) -> Option<(&str, SimTime)> {
+    pub fn violation_at(&self) -> Option<(Property, SimTime)> {
         match self.check {
-            Check::ViolatesAt { name, at, .. } if name != NOTHING => Some((name, at)),
+            Check::ViolatesAt { name, at, .. } => {
+                let property = Property::ALL
+                    .iter()
+                    .find(|property| property.name() == name)?;
+                Some((*property, at))
+            }
             _ => None,
         }
     }

@@ -101,7 +101,7 @@ pub struct ScenarioFile {
     #[schemars(extend("x-one-or-many" = true))]
     pub compare: Vec<ProfileName>,
     /// Violations that do not fail a run, as with [`--allow`](verdicts.md#require-and-allow):
-    /// causes, properties, or `PROPERTY:CAUSE`. Default: none.
+    /// causes, properties, or `PROPERTY:CAUSE`. Also unused settings. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub allow: Vec<String>,

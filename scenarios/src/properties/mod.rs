@@ -90,6 +90,9 @@ fn is_default(default: &str, value: &str) -> bool {
     })
 }
 
+/// The key of Docker Compose that names another file with settings.
+pub(crate) const ENV_FILE: &str = "env_file";
+
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnusedSetting {
@@ -400,7 +403,7 @@ impl Properties {
         if found.has_env_file {
             self.file_notes.push(format!("{file}: {ENV_FILE_HELP}"));
             self.unused
-                .push(UnusedSetting::new("env_file", file, ENV_FILE_HELP));
+                .push(UnusedSetting::new(ENV_FILE, file, ENV_FILE_HELP));
         }
         self.file_notes.extend(found.version_line.map(|line| {
             format!("{file}:{line}: `version` is not read; --profile selects the version of Kafka")

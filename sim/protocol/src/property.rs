@@ -53,9 +53,9 @@ macro_rules! properties {
         applies: $applies:expr,
     })*) => {
         /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
         pub enum Property {
-            $(#[doc = $sentence] $variant,)*
+            $(#[doc = $sentence] #[serde(rename = $name)] $variant,)*
         }
 
         impl Property {

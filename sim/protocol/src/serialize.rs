@@ -8,7 +8,6 @@ use crate::controller::BrokerId;
 use crate::controller::kraft::ControllerError;
 use crate::node::{IsrAuthor, Removal};
 use crate::profile::Defect;
-use crate::property::Property;
 
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -23,7 +22,6 @@ serialize_as! {
         IsrAuthor::Leader => "leader",
         IsrAuthor::Controller(operation) => operation,
     };
-    Property: |property| property.name();
     Removal: |removal| match removal {
         Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),
         Removal::Reassignment => "reassignment",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_runner::OVERLOAD;
+use isrlab_runner::Fact;
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::summary::{Bottleneck, Forecast, LimitKind, MetricId, OperationSummary};
 use itertools::Itertools;
@@ -126,7 +126,10 @@ fn operation(operation: &OperationSummary) -> String {
 /// Assumes that the waiting records are as large as the appended ones.
 fn overload(run: &RunDetails) -> Option<String> {
     let record = &run.record;
-    record.checks.iter().find(|check| check.name == OVERLOAD)?;
+    record
+        .checks
+        .iter()
+        .find(|check| check.is(Fact::Overload))?;
     let appended = record.value(MetricId::BytesAppendedPerS)?;
     let offered = appended * record.value(MetricId::RecordsOffered)?
         / run.end_of_load().records_appended as f64;

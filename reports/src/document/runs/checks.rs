@@ -113,7 +113,7 @@ pub(crate) fn tally(results: &Results, advice: Option<&str>, quote: Quote) -> Ve
     let is_clean = |total: &CheckTotal| {
         problems
             .iter()
-            .all(|totals| totals[0].check.name != total.check.name)
+            .all(|totals| totals[0].check.id != total.check.id)
     };
     let held = groups(results, |total| {
         total.check.status == Status::Held && is_clean(total)
@@ -203,10 +203,8 @@ fn exception(totals: &[&CheckTotal]) -> String {
 
 /// Whether some cell has tested the same property. A cell to which it does not apply has no such check.
 fn is_tested(results: &Results, property: &CheckTotal) -> bool {
-    let mut checks = results.checks.iter().map(|total| &total.check);
-    checks.any(|it| {
-        it.kind.is_property() && it.name == property.check.name && it.status > Status::NotTested
-    })
+    let mut same = results.about(property.check.id.clone());
+    same.any(|total| total.check.status > Status::NotTested)
 }
 
 /// Returns a sentence for each of the user's rules, about the guarantees that held under other profiles, and that it did not test.
@@ -223,9 +221,9 @@ fn untested_by_rules(results: &Results) -> Vec<String> {
         let guarantees = others
             .iter()
             .filter(|it| it.check.kind == CheckKind::Guarantee && it.check.status == Status::Held)
-            .map(|it| &it.check.name)
+            .filter(|other| own.iter().all(|total| total.check.id != other.check.id))
+            .map(|total| &total.check.name)
             .unique()
-            .filter(|&property| own.iter().all(|it| it.check.name != *property))
             .join(", ");
         (!guarantees.is_empty()).then(|| format!("Not tested under {name}: {guarantees}."))
     });

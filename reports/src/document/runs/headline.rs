@@ -1,8 +1,7 @@
 //! The headline: the worst check, and then the most serious harms with the values of the profiles.
 
 use isrlab_runner::{
-    COARSE_LOAD, CellResult, CheckKind, CheckTotal, DROPPED_EXPECTATIONS, HEADLINES, Headline,
-    Outcome, Results, Statistic,
+    CellResult, CheckId, CheckKind, CheckTotal, Fact, HEADLINES, Outcome, Results, Statistic,
 };
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::Load;
@@ -206,7 +205,7 @@ pub(crate) fn from_clauses(outcome: Outcome, clauses: &[String], remarks: Vec<St
 
 /// Whether a check only says that a built-in scenario dropped expectations or that the load is coarse, and does not fail the command.
 fn is_remark(total: &CheckTotal) -> bool {
-    [DROPPED_EXPECTATIONS, COARSE_LOAD].contains(&&*total.check.name)
+    (total.check.is(Fact::DroppedExpectations) || total.check.is(Fact::CoarseLoad))
         && total.outcome == Outcome::Skipped
 }
 
@@ -233,7 +232,10 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
         many => format!(". There are {many} more problems"),
     };
     // The clause about a loss has its own causes.
-    let cause = (!check.cause.is_empty() && !has_loss(&harms)).then_some(&check.cause);
+    let cause = check
+        .cause
+        .filter(|_| !has_loss(&harms))
+        .map(|cause| cause.name());
     let cause = in_brackets("cause: ", cause.into_iter());
     let cells = cells_of(results, first);
     Some(format!(
@@ -244,10 +246,9 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
 }
 
 fn loss_causes(results: &Results) -> String {
-    let checks = results.checks.iter().map(|total| &total.check);
-    let losses =
-        checks.filter(|it| it.name == Property::AcknowledgedIsKept.name() && !it.cause.is_empty());
-    in_brackets("cause: ", losses.map(|it| &it.cause).unique())
+    let losses = results.about(Property::AcknowledgedIsKept);
+    let causes = losses.filter_map(|total| Some(total.check.cause?.name()));
+    in_brackets("cause: ", causes.unique())
 }
 
 fn cells_of<'a>(results: &'a Results, totals: &[&CheckTotal]) -> Vec<&'a CellResult> {
@@ -268,9 +269,12 @@ fn cells_of<'a>(results: &'a Results, totals: &[&CheckTotal]) -> Vec<&'a CellRes
 /// Returns each harm with its cells, the most serious first.
 fn harms(results: &Results) -> Vec<Harm<'_>> {
     let all = results.of_kind(CheckKind::Harm);
-    let groups = grouped(all.map(|total| (total.check.name.as_str(), total)));
-    let mut harms = Vec::from_iter(groups.into_iter().map(|(name, totals)| {
-        let row = Headline::of_harm(name);
+    let groups = grouped(all.map(|total| (&total.check.id, total)));
+    let mut harms = Vec::from_iter(groups.into_iter().map(|(id, totals)| {
+        let name = totals[0].check.name.as_str();
+        let row = HEADLINES
+            .iter()
+            .find(|row| *id == CheckId::Harm(row.metric));
         Harm {
             metric: row.map(|it| it.metric),
             clause: row

@@ -16,7 +16,7 @@ mod story;
 mod timestamps;
 
 use isrlab_runner::folder::{Folder, REPORT_FILE};
-use isrlab_runner::{CellResult, CheckKind, HEADLINES, Outcome, Plan, Results, Statistic, VERSION};
+use isrlab_runner::{CellResult, CheckId, HEADLINES, Outcome, Plan, Results, Statistic, VERSION};
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -306,7 +306,7 @@ fn document(
     let findings = checks::findings(results)
         .into_iter()
         .map(|(finding, totals)| {
-            let mut entry = json!(finding);
+            let mut entry = json!({"kind": finding.kind, "property": finding.property, "cause": finding.detail});
             entry["outcome"] = json!(totals[0].outcome);
             entry
         });
@@ -352,17 +352,12 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     if !plan.scenario.file().faults.is_empty() {
         asked.push(MetricId::RecordsLost.into());
     }
-    let is_harm = |name: &str| {
-        grid.results
-            .of_kind(CheckKind::Harm)
-            .any(|it| it.check.name == name)
-    };
+    let is_harm = |metric| grid.results.about(CheckId::Harm(metric)).next().is_some();
     // The time without a leader takes the place of the first shrink, which is usually the end of that time.
-    let replaced =
-        is_harm(MetricId::LeaderlessMsMax.metric().name).then_some(MetricId::IsrShrinkFirstMs);
+    let replaced = is_harm(MetricId::LeaderlessMsMax).then_some(MetricId::IsrShrinkFirstMs);
     let shown = HEADLINES.iter().filter(|row| {
         (ALWAYS_SHOWN.contains(&row.metric) && replaced != Some(row.metric))
-            || (is_harm(row.name())
+            || (is_harm(row.metric)
                 && row
                     .harm
                     .as_ref()

@@ -136,7 +136,11 @@ fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> St
 
 /// The rows that differ come first, and then the most serious ones.
 fn comparison(rows: &[Row]) -> Section {
-    let rank = |row: &Row| HEADLINES.iter().position(|it| it.name() == row.name);
+    let rank = |row: &Row| {
+        HEADLINES
+            .iter()
+            .position(|it| it.metric.metric().name == row.name)
+    };
     let mut rows = rows.iter().filter(|row| !row.is_trivial).collect_vec();
     rows.sort_by_key(|row| (row.agrees, rank(row).unwrap_or(usize::MAX)));
     let (first, more) = rows.split_at(rows.len().min(ROWS_MAX));

@@ -1,8 +1,10 @@
 //! The document of `isrlab fuzz`: its findings and its coverage.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{CUT_SHORT, ClassicResult, Example};
-use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
+use isrlab_runner::fuzz::{ClassicResult, Example};
+use isrlab_runner::{
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Results, Status, quoted,
+};
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
@@ -23,7 +25,9 @@ const LOSS_NOTE: &str = "A finding marked ! does not fail the search: you allowe
 pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
     let mut problems = checks::problems(results);
     // The list of findings has the others.
-    problems.retain(|it| it[0].check.status < Status::Allowed || it[0].outcome == Outcome::Bug);
+    problems.retain(|totals| {
+        Finding::shown_by(&totals[0].check).is_none() || totals[0].outcome == Outcome::Bug
+    });
     let list = checks::list(results, &problems, quote);
     let tally = checks::tally(results, Some(checks::HOW_TO_RESUME), quote);
     let findings = findings(results);
@@ -69,13 +73,6 @@ fn quote(results: &Results, total: &CheckTotal) -> (String, String) {
     }
 }
 
-fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a CheckTotal> {
-    results
-        .checks
-        .iter()
-        .filter(move |it| it.check.name == name)
-}
-
 fn summary(results: &Results) -> String {
     let findings = findings(results);
     let mut runs = counted(results.runs_finished, "run");
@@ -101,7 +98,11 @@ fn summary(results: &Results) -> String {
     }
     let totals = findings.iter().flat_map(|(_, totals)| totals);
     let losses = totals.filter(|it| it.check.kind == CheckKind::AllowedLoss);
-    let causes = losses.map(|it| &it.check.cause).unique().join(", ");
+    let causes = losses
+        .filter_map(|total| total.check.cause)
+        .map(Cause::name)
+        .unique()
+        .join(", ");
     let mut text = format!("no {new}failure in {runs}");
     if !causes.is_empty() {
         text = format!("the settings allow a loss (cause: {causes}); otherwise {text}");
@@ -137,7 +138,7 @@ fn classics(results: &Results) -> Block {
 
 fn survival(result: &ClassicResult) -> String {
     let names = result.findings.iter().map(|it| match it.kind {
-        CheckKind::Expectation => format!("\"{}\"", it.cause),
+        CheckKind::Expectation => format!("\"{}\"", it.detail),
         _ => it.property.clone(),
     });
     match &result.gap {
@@ -165,14 +166,17 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     let sentence = match (finding.kind, check.sentence()) {
         (CheckKind::Expectation, _) => format!("The expectation \"{name}\" fails in {runs}."),
         (_, "") => format!("{name} in {runs}: {}", evidence(check)),
-        _ if check.cause.is_empty() => format!("{name} is violated in {runs}."),
-        _ => format!("{name} is violated in {runs} (cause: {}).", check.cause),
+        _ if check.cause.is_none() => format!("{name} is violated in {runs}."),
+        _ => format!("{name} is violated in {runs} (cause: {}).", finding.detail),
     };
     let mut details = Vec::new();
     if finding.kind != CheckKind::Expectation && !check.sentence().is_empty() {
         details.push(format!("What should hold: {}.", check.sentence()));
     }
     if finding.kind == CheckKind::Expectation {
+        if !check.place.is_empty() {
+            details.push(format!("It is written at {}.", check.place));
+        }
         details.push(format!("In the first of them: {}", evidence(check)));
     }
     if !check.explanation().is_empty() {
@@ -196,11 +200,11 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
 /// Tells one example step by step. The page must not depend on the name of its folder.
 fn steps(example: &Example) -> [Block; 2] {
     let Finding {
-        property, cause, ..
+        property, detail, ..
     } = &example.finding;
     let labels = ["The scenario", "Before it was minimised"];
     let markup = html! {
-        h3 { (property) @if !cause.is_empty() { ": " (cause) } }
+        h3 { (property) @if !detail.is_empty() { ": " (detail) } }
         p { "Found with " (example.origin()) " under " (example.profile) "." }
         @if !example.story.is_empty() {
             ol { @for step in &example.story { li { (step) } } }
@@ -245,6 +249,12 @@ fn notes(results: &Results, findings: &[Found<'_>]) -> Vec<String> {
         .allow
         .iter()
         .filter(|name| *name != ALLOW_ALL)
+        .filter(|&name| {
+            results
+                .about(CheckId::Setting(name.clone()))
+                .next()
+                .is_none()
+        })
         .filter(|name| !findings.iter().any(|(it, _)| it.is_named(name)))
         .unique()
         .join(", ");
@@ -302,7 +312,7 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
     });
     let options = failures
         .filter_map(|(finding, _)| allow_name(finding))
-        .map(|name| format!("--allow {}", quoted(&name)))
+        .map(|name| format!("--allow {}", quoted(name)))
         .unique()
         .join(" ");
     if !options.is_empty() {
@@ -315,15 +325,17 @@ fn commands(results: &Results, findings: &[Found<'_>], folder: Option<&Folder>) 
 fn coverage(results: &Results) -> Vec<Block> {
     let search = results.search.clone().unwrap_or_default();
     let file = results.plan.scenario.file();
-    let runs_with = |name: &str| -> u64 {
-        named(results, name)
+    let runs_with = |id: CheckId| -> u64 {
+        results
+            .about(id)
             .filter(|it| it.check.status > Status::NotTested)
             .map(|it| it.runs)
             .sum()
     };
-    let kinds = results
+    let idle_kinds = results
         .of_kind(CheckKind::Probe)
-        .map(|it| it.check.name.as_str());
+        .filter(|total| runs_with(total.check.id.clone()) == 0)
+        .map(|total| total.check.name.as_str());
     let or_none = |names: Vec<&str>| {
         if names.is_empty() {
             "none".to_owned()
@@ -340,18 +352,18 @@ fn coverage(results: &Results) -> Vec<Block> {
         ),
         (
             "faults that never had an effect",
-            or_none(kinds.unique().filter(|kind| runs_with(kind) == 0).collect()),
+            or_none(idle_kinds.unique().collect()),
         ),
     ];
-    let recovers = Property::Recovers.name();
+    let recovers = CheckId::Property(Property::Recovers);
     if findings(results)
         .iter()
-        .all(|(finding, _)| finding.property != recovers)
+        .all(|(finding, _)| finding.id != recovers)
     {
         pairs.push(("runs that tested recovery", count(runs_with(recovers))));
     }
-    if runs_with(CUT_SHORT) > 0 {
-        pairs.push((CUT_SHORT, count(runs_with(CUT_SHORT))));
+    if let runs @ 1.. = runs_with(Fact::RunsCutShort.into()) {
+        pairs.push(("runs that were cut short", count(runs)));
     }
     let mut blocks = vec![Block::verbose([Block::definitions(pairs)])];
     let limits = file.fuzz.clone().unwrap_or_default();
@@ -380,10 +392,11 @@ fn coverage(results: &Results) -> Vec<Block> {
     blocks
 }
 
-/// Returns the name that allows a finding; `None` for an unknown cause, because that would allow every new bug.
-fn allow_name(finding: &Finding) -> Option<String> {
-    match finding.cause.as_str() {
-        "" => Some(finding.to_string()),
-        cause => (cause != Cause::Unknown.name()).then(|| cause.to_owned()),
-    }
+/// Returns the name that allows a finding with a known cause. An unknown cause would allow every new bug,
+/// and the user's own expectations and invariants are the purpose of the search.
+fn allow_name(finding: &Finding) -> Option<&'static str> {
+    finding
+        .cause
+        .filter(|cause| !matches!(cause, Cause::Unknown | Cause::OwnFormula))
+        .map(Cause::name)
 }

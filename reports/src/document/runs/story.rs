@@ -20,9 +20,9 @@ pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
     });
     let checks = checks
         // No event of the cluster explains a mistake in a formula.
-        .filter(|(_, check, _)| check.cause != Cause::OwnFormula.name())
+        .filter(|(_, check, _)| check.cause != Some(Cause::OwnFormula))
         .sorted_by_key(|(_, check, _)| (is_ordinary(check), Reverse(check.status)))
-        .unique_by(|(run, check, _)| (run.spec.profile.name(), &check.cause));
+        .unique_by(|(run, check, _)| (run.spec.profile.name(), check.cause.map(Cause::name)));
     let mut blocks = Vec::new();
     for (run, check, violation) in checks {
         let steps = steps_to(run.logged(plan), check, &violation.partition);
@@ -53,5 +53,5 @@ pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
 
 /// Returns whether the settings allow a violation, and no defect of Kafka causes it.
 fn is_ordinary(check: &Check) -> bool {
-    check.kind == CheckKind::AllowedLoss && Cause::GENERAL.iter().any(|it| it.name() == check.cause)
+    check.kind == CheckKind::AllowedLoss && !matches!(check.cause, Some(Cause::Defect(_)))
 }

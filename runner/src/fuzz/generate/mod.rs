@@ -7,8 +7,10 @@ mod random;
 
 pub(crate) use classic::Sequence;
 use fault::{Target, weight};
-use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile};
-use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_scenarios::file::{
+    Expect, Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile,
+};
+use isrlab_scenarios::{Expectation, LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::controller::ControllerRules;
@@ -33,6 +35,16 @@ pub fn random_cluster() -> Scenario {
     Scenario::parse(text, "random").expect("the text is a valid scenario")
 }
 
+/// Returns the expectations of `base` that its random scenarios have, in their order there.
+pub(super) fn kept_expectations<'a>(
+    base: &'a Scenario,
+    profile: &Profile,
+) -> impl Iterator<Item = &'a Expectation> {
+    base.expectations().iter().filter(move |expectation| {
+        !base.is_built_in() && expectation.is_under(profile) && !expectation.needs_own_faults()
+    })
+}
+
 /// Draws scenarios within the limits of a scenario's `[fuzz]` table.
 #[derive(Clone, Debug)]
 pub struct Generator {
@@ -49,17 +61,11 @@ impl Generator {
     /// Other faults change a built-in scenario, so it keeps no expectation.
     pub fn new(base: &Scenario, profile: &Profile) -> Self {
         let mut template = base.file_under(profile);
-        let mut checked = base.expectations().iter();
-        template.expectations.retain_mut(|table| {
-            let under = std::mem::take(&mut table.under);
-            checked.next().is_some_and(|it| !it.needs_own_faults())
-                && !base.is_built_in()
-                && (under.is_empty()
-                    || under.iter().any(|named| {
-                        base.profile(&named.0)
-                            .is_ok_and(|it| it.name() == profile.name())
-                    }))
+        let tables = kept_expectations(base, profile).map(|kept| Expect {
+            under: Vec::new(),
+            ..template.expectations[kept.index()].clone()
         });
+        template.expectations = tables.collect();
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
         // The search applies it, so that an example still fails when it is replayed.

@@ -13,9 +13,9 @@ macro_rules! metrics {
     ($($id:ident, $name:literal, $label:expr, $unit:ident, $over_seeds:ident, $read_at:ident,
        $needs:ident, $on_real_brokers:ident, $if_coarse:ident, $premise:ident, $read:expr, $doc:expr;)*) => {
         /// Identifies a [`Metric`]. As a number, it is an index into [`METRICS`].
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
         pub enum MetricId {
-            $(#[doc = concat!("`", $name, "`")] $id,)*
+            $(#[doc = concat!("`", $name, "`")] #[serde(rename = $name)] $id,)*
         }
 
         /// Every metric, in the order of the columns of `summary.csv`.
