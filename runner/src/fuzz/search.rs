@@ -17,8 +17,8 @@ use crate::folder::CommandKind;
 use crate::parts::SAVE_INTERVAL;
 use crate::plan::RUNS_MAX;
 use crate::{
-    CellResult, Check, CheckKind, CheckTotal, Control, Finished, Parts, Plan, Results, RunError,
-    Status, options,
+    CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
+    Results, RunError, Status, options,
 };
 
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
@@ -251,33 +251,30 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             .map(|total| &total.check)
             .filter(|check| check.status > Status::NotTested)
     };
-    let lacks = |property: Property| !tested().any(|check| check.name == property.name());
-    let gap = |kind, name: &str, reason| Check::not_tested(kind, name, reason);
+    let lacks = |property: Property| !tested().any(|check| check.is(property));
     let mut gaps = Vec::from_iter(
         generator(plan, cell)
             .kinds()
             .iter()
-            .map(|kind| gap(CheckKind::Probe, &kind.name(), "it never had an effect")),
+            .map(|kind| Check::not_tested(CheckId::FaultKind(*kind), "it never had an effect")),
     );
     for invariant in plan.scenario.invariants_under(plan.profile(cell)) {
-        gaps.push(gap(
-            CheckKind::Invariant,
-            &invariant.name,
+        gaps.push(Check::not_tested(
+            CheckId::Invariant(invariant.name),
             "it names a fault that random faults have replaced",
         ));
     }
     if lacks(Property::AcknowledgedIsKept) {
-        gaps.push(gap(
-            CheckKind::Completion,
-            "no record was acknowledged",
+        gaps.push(Check::not_tested(
+            Fact::NothingAcknowledged,
             "the cluster needs a [[producer]] that can write",
         ));
     }
     if !tested().any(|check| check.kind == CheckKind::Probe) {
-        gaps.push(gap(CheckKind::Completion, "no fault had an effect", ""));
+        gaps.push(Check::not_tested(Fact::NoFaultHadEffect, ""));
     }
     if lacks(Property::Recovers) {
-        gaps.push(gap(CheckKind::Premise, "no run tested recovery", ""));
+        gaps.push(Check::not_tested(Fact::RecoveryUntested, ""));
     }
     gaps.extend(plan.gate.untested(totals.iter().map(|total| &total.check)));
     gaps
