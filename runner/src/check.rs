@@ -79,6 +79,9 @@ pub struct Check {
     /// The statement of this untested property was false, in a situation in which Kafka does not promise it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_false: bool,
+    /// The check was not tested only for lack of records. Among several seeds, one with such records is enough.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_records: bool,
     /// Set if `--require`, `--allow` or the key `allow` applies to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<Policy>,
@@ -159,6 +162,7 @@ impl Check {
             name,
             status,
             was_false: false,
+            lacks_records: false,
             policy: None,
             cause: None,
             evidence: evidence.into(),
@@ -310,9 +314,19 @@ impl CheckTotal {
         self.add_ranked(totals, |total| total.check.rank(), false);
     }
 
-    /// Adds a later seed to the totals of its cell. More seeds never give a better outcome.
+    /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds with records.
     pub(crate) fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| (total.outcome, total.check.rank()), true);
+        self.add_ranked(
+            totals,
+            |total| {
+                (
+                    !total.check.lacks_records,
+                    total.outcome,
+                    total.check.rank(),
+                )
+            },
+            true,
+        );
     }
 
     /// Of several failures it keeps the first, or with `keeps_largest` the one furthest beyond its limit.
@@ -327,7 +341,7 @@ impl CheckTotal {
             .find(|total| total.check.key() == self.check.key())
         {
             None => totals.push(self),
-            Some(total) if total.check.rank() == self.check.rank() => {
+            Some(total) if rank(total) == rank(&self) => {
                 total.runs += self.runs;
                 let (new, old) = (&self.check.margins, &total.check.margins);
                 let is_worse = match self.check.status {

@@ -236,10 +236,7 @@ fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = CheckId> {
     let has_limits = spec.has_limits() || !summary.bottlenecks().is_empty();
     let by_metric = HEADLINES.iter().filter_map(move |headline| {
         let harm = headline.harm.as_ref()?;
-        let applies = match harm.trigger {
-            MetricId::RecoveryNever | MetricId::CatchUpBytesLast => has_limits,
-            _ => true,
-        };
+        let applies = has_limits || harm.trigger != MetricId::CatchUpBytesLast;
         (applies && value(harm.trigger)? > harm.threshold).then_some(CheckId::Harm(headline.metric))
     });
     let has_backfill = (spec.consumers.iter().rev().skip(spec.lag.tasks()))

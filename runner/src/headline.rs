@@ -68,7 +68,6 @@ pub static HEADLINES: &[Headline] = &[
     metric(TimestampRecordsKeptLate).above(0.0, "records were kept late because of their timestamps: {}"),
     metric(TimestampAheadMsMax).above(HOUR_MS, "stored timestamps were ahead by up to {}"),
     metric(TimestampBehindMsMax).above(HOUR_MS, "stored timestamps were behind by up to {}"),
-    metric(RecoveryNever).above(0.0, "replicas will never catch up at this rate"),
     metric(CatchUpBytesLast).above(0.0, "replicas ended behind by {}"),
     metric(RecordsPending).above(0.0, "records had no outcome at the end: {}"),
     metric(ProduceWaitMsMax).with_any(RecordsDelayed, "records waited for up to {}"),

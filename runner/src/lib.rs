@@ -19,6 +19,7 @@ pub mod fuzz;
 mod gate;
 mod headline;
 pub mod layout;
+mod needs_records;
 mod panic;
 mod parts;
 mod plan;

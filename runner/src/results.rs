@@ -243,7 +243,14 @@ impl Results {
             let check = Check::not_tested(Fact::MissingRuns, evidence);
             totals.push(CheckTotal::new(check, plan.strict));
         }
+
+        // A producer is unused only if the user wrote it, and no run used it.
+        let has_own_producers = !plan.scenario.file().producers.is_empty();
+        totals.retain(|total| {
+            total.check.kind != CheckKind::Setting || (has_own_producers && total.runs >= cell.runs)
+        });
         cell.outcome = Outcome::of(&totals);
+
         let is_large = plan.cells() > FULL_CELLS_MAX;
         if is_large {
             let asked = plan.asked_metrics();

@@ -10,7 +10,9 @@ use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary};
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cell, Check, Outcome, RunError, Statistic, evaluate, settling, unvalidated};
+use crate::{
+    Cell, Check, Outcome, RunError, Statistic, evaluate, needs_records, settling, unvalidated,
+};
 
 /// A run that reached its end.
 pub struct Run {
@@ -29,6 +31,9 @@ impl Run {
         summary: RunSummary,
     ) -> Self {
         let mut checks = evaluate::checks(cell, expectations, &summary);
+        needs_records::skip_limits(cell, &summary, &mut checks);
+        checks.extend(needs_records::unused_producers(cell, &summary));
+
         checks.iter_mut().for_each(|check| cell.gate.apply(check));
         if !cell.is_fuzzed {
             checks.iter_mut().for_each(evaluate::excuse_known_risk);

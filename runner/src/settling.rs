@@ -19,9 +19,22 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Chec
         Some(text) if cell.scenario.file().open_ended == Some(true) => {
             (Status::Held, format!("{text}, which open.ended allows"))
         }
-        Some(text) => (Status::NotTested, text),
+        Some(text) => {
+            let seconds = suggested_end(cell, summary).as_millis().div_ceil(1_000);
+            (
+                Status::NotTested,
+                format!("{text}; try --duration {seconds}s"),
+            )
+        }
     };
     Check::new(Fact::LongEnough, status, evidence)
+}
+
+/// Returns an end of the load that leaves the cluster time to recover from the latest reason.
+fn suggested_end(cell: &Cell, summary: &RunSummary) -> SimTime {
+    let latest = summary.cut_short.iter().filter_map(CutShort::at).max();
+    let doubled = cell.spec.end_of_load() + cell.spec.duration;
+    latest.unwrap_or(doubled) + cell.spec.quiet_time()
 }
 
 /// Whether an expected or allowed violation explains the reason.
@@ -73,6 +86,7 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
             format!("the leader of {} changed {}", name(it), late(at))
         }
         CutShort::IsrShrank(it, at) => format!("the ISR of {} shrank {}", name(it), late(at)),
+        CutShort::Fault(fault, at) => format!("the fault \"{fault}\" was to end {}", late(at)),
         CutShort::Operation(fault) => format!("the steps of \"{fault}\" did not finish"),
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),

@@ -28,6 +28,8 @@ pub struct CheckNames<'a> {
     expectations: Vec<&'a str>,
     /// Whether settings can be unused. A model has none.
     has_settings: bool,
+    /// The names of the `[[producer]]` tables, which can be unused too.
+    producers: Vec<&'a str>,
 }
 
 /// The error for a name that is not among the [`CheckNames`].
@@ -60,6 +62,7 @@ impl<'a> CheckNames<'a> {
             causes: Cause::all().map(|cause| cause.name()).collect(),
             expectations: file.expectations.iter().map(|it| &*it.that).collect(),
             has_settings: true,
+            producers: file.producers.iter().map(|table| &*table.name).collect(),
         }
     }
 
@@ -76,7 +79,10 @@ impl<'a> CheckNames<'a> {
     /// # Errors
     /// If no violation or unused setting can have the name.
     pub fn check_allowed(&self, name: &str) -> Result<(), UnknownName> {
-        if self.has_settings && is_setting(name) {
+        let is_producer = name
+            .strip_prefix("producer.")
+            .is_some_and(|table| self.producers.contains(&table));
+        if is_producer || (self.has_settings && is_setting(name)) {
             return Ok(());
         }
 

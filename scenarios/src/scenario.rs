@@ -630,6 +630,15 @@ impl Scenario {
             .any(|expect| matches!(&expect.check, Check::ViolatesInvariant(it) if it == name))
     }
 
+    /// Whether an expectation says that records fail in this run, as `records_failed >= 1` does.
+    pub fn expects_failed_records(&self, profile: &Profile, summary: &RunSummary) -> bool {
+        self.in_force(profile, summary)
+            .any(|expect| match &expect.check {
+                Check::Metrics { condition, .. } => condition.requires_any(MetricId::RecordsFailed),
+                _ => false,
+            })
+    }
+
     /// Returns a metric that meets a limit only because it was read at the end of the load, while it was still rising.
     pub fn rising_metric(&self, profile: &Profile, summary: &RunSummary) -> Option<MetricId> {
         self.in_force(profile, summary)

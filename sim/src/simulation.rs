@@ -179,6 +179,8 @@ impl Simulation {
         if history.open_outages.is_empty() && checker.has_waiting_records() {
             cut_short.push(CutShort::Records);
         }
+        cut_short.extend(cluster.unfinished_faults());
+
         let summary = RunSummary {
             history,
             cut_short,

@@ -97,20 +97,6 @@ fn the_backlog_is_that_of_all_twelve_partitions() {
             .contains("no progress")
     );
     assert!(lab.read("run/lag.svg").contains("reported lag of mm"));
-    // No partition ends after the total, which is the first row.
-    let out = run(&format!(
-        "{command} --set share-group.workers.max.poll.records=100"
-    ))
-    .out;
-    let table = out.split_once("workers total").unwrap().1;
-    let ends = table.split("catches up at ~").skip(1);
-    let ends: Vec<f64> = ends
-        .map(|it| it.split(' ').next().unwrap().parse().unwrap())
-        .collect();
-    assert!(
-        ends.len() > 1 && ends.iter().all(|&it| it <= ends[0]),
-        "{out}"
-    );
     // The mirror's records have no wait, so after 60 s there is none.
     let rows = lab.rows("run/overview.csv").into_iter();
     let waits =

@@ -20,6 +20,7 @@ mod failover;
 mod folders;
 mod formulas;
 mod fuzz;
+mod gate;
 mod generated_rules;
 mod guard;
 #[cfg(unix)]

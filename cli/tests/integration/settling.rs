@@ -122,11 +122,6 @@ fn records_that_outlast_the_limit_cut_a_run_short() {
 }
 
 #[test]
-fn a_dead_replica_is_not_known_to_catch_up() {
-    run("replay dead-replica-forecast.toml --strict").code(3);
-}
-
-#[test]
 fn a_limit_that_a_longer_run_breaks_does_not_pass() {
     for (file, reason) in [
         (

@@ -79,14 +79,10 @@ fn a_move_that_fills_a_card_names_it_and_the_other_topic() {
 }
 
 #[test]
-fn the_estimate_of_a_short_run_matches_a_long_run() {
-    let size = ("topic.cold.size", "400MB");
-    let (short, long) = (replay(&[size]), replay(&[size, ("duration", "120s")]));
-    assert_eq!(metric(&short, "recovery_ms"), None);
-    let ratio =
-        metric(&short, "recovery_estimate_ms").unwrap() / metric(&long, "recovery_ms").unwrap();
-    assert!((0.9..1.1).contains(&ratio), "{ratio}");
-    assert_has(&short.document.verbose_text(), &["will be gone in about"]);
+fn an_unfinished_recovery_has_no_time() {
+    let report = replay(&[("topic.cold.size", "400MB")]);
+    assert_eq!(metric(&report, "recovery_ms"), None);
+    assert_has(&report.document.verbose_text(), &["MB to copy"]);
 }
 
 fn replay_text(text: &str) -> Report {
@@ -123,10 +119,13 @@ fn a_limit_below_the_load_is_named_and_violates_nothing() {
     ] {
         let report = rebuild(limit);
         assert_eq!(report.exit_code(), ExitCode::Held, "{limit}");
-        assert_eq!(metric(&report, "recovery_never"), Some(1.0), "{limit}");
+        assert!(
+            metric(&report, "catch_up_bytes_last") > Some(100e6),
+            "{limit}"
+        );
         assert_has(
             &report.document.verbose_text(),
-            &[name, "never catch up", "recovers ("],
+            &[name, "MB to copy", "recovers ("],
         );
     }
 }

@@ -155,9 +155,10 @@ fn the_duplicates_of_a_mirror_name_its_fault() {
 }
 
 #[test]
-fn a_shrinking_backlog_has_a_predicted_end() {
-    let parts = ["backlog of 51", "51 76 -5 5 catches up at ~30"];
-    let document = replay("15s", &format!("{GROUP}{SLOW}"));
+fn a_shrinking_backlog_has_a_negative_growth() {
+    // 120 records arrive in 12 s, and five are processed per second.
+    let parts = ["-5 5 is catching up"];
+    let document = replay("12s", &format!("{GROUP}{SLOW}"));
     assert_reads(&document, Mark::Warning, &parts);
 }
 

@@ -85,11 +85,14 @@ impl Condition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
-    /// Whether it is false in every run that loses no record.
-    pub(super) fn requires_loss(&self) -> bool {
-        let read = |metric: &Metric, _: &_| match metric.id {
-            MetricId::RecordsLost => Interval::exactly(0),
-            _ => Interval::UNKNOWN,
+    /// Whether the condition is false in every run in which this metric is 0.
+    pub(crate) fn requires_any(&self, id: MetricId) -> bool {
+        let read = |metric: &Metric, _: &_| {
+            if metric.id == id {
+                Interval::exactly(0)
+            } else {
+                Interval::UNKNOWN
+            }
         };
         truth(&self.expression, &RunSummary::default(), read) == Interval::FALSE
     }
@@ -172,7 +175,7 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             Interval::exactly(scaled(value))
         }
-        Some(Reading::Never { waited_ns }) => Interval(i128::from(waited_ns) + 1, INFINITY),
+        Some(Reading::Unfinished { so_far_ns }) => Interval(i128::from(so_far_ns) + 1, INFINITY),
         Some(Reading::Unacknowledged {
             measured_ns,
             counted_ns,
@@ -183,10 +186,12 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
     }
 }
 
+/// Like [`range`], but a record that was never acknowledged certainly waits forever.
 fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
-    match range(metric, summary) {
-        Interval::UNKNOWN => Interval::UNKNOWN,
-        Interval(_, high) => Interval::exactly(high),
+    let range = range(metric, summary);
+    match metric.reading(summary) {
+        Some(Reading::Unacknowledged { .. }) => Interval::exactly(range.1),
+        _ => range,
     }
 }
 
@@ -274,8 +279,8 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             format!("{name} = {}", with_unit(value))
         }
-        Some(Reading::Never { waited_ns }) => {
-            format!("{name} > {} (the run ended first)", time(waited_ns))
+        Some(Reading::Unfinished { so_far_ns }) => {
+            format!("{name} > {} (the run ended first)", time(so_far_ns))
         }
         Some(Reading::Unacknowledged { counted_ns, .. }) => {
             let records = summary.history.records;

@@ -22,7 +22,7 @@ fn the_page_about_versions_is_up_to_date() {
 fn every_property_and_cause_is_documented() {
     use isrlab_sim::event::Cause;
     use isrlab_sim::properties::Property;
-    let page = include_str!("../../../docs/reference/verdicts.md");
+    let page = include_str!("../../../docs/reference/guarantees.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
         + "-->\n\n| guarantee | statement | tested if |\n|---|---|---|\n";
     let mut self_checks = Vec::new();
@@ -44,7 +44,7 @@ fn every_property_and_cause_is_documented() {
             .map(Cause::describe)
             .map(|(name, words)| format!("| `{name}` | {words} |\n")),
     );
-    assert_data_eq!(text, file!["../../../docs/reference/verdicts.md"].raw());
+    assert_data_eq!(text, file!["../../../docs/reference/guarantees.md"].raw());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{BrokerChangeKind, Change, Event, Observer};
 use isrlab_sim::history::Recovery;
 use isrlab_sim::spec::ClusterSpec;
-use isrlab_sim::summary::{Forecast, RunSummary};
+use isrlab_sim::summary::{ReadAt, RunSummary};
 
 use crate::fault_runs::{refusal, run, run_text, text};
 use crate::outcome::simulate;
@@ -276,25 +276,15 @@ consumer = [{ name = 'c', topic = 'cold', auto.offset.reset = 'earliest'";
 }
 
 #[test]
-fn the_forecast_counts_pending_moves_and_is_unknown_with_pending_brokers() {
-    let forecast = |fault: &str| {
-        let text = format!(
-            "title = 'T'\nduration = '100s'\nbrokers = 4\nmachine.network.bandwidth = '1MB/s'\n\
-             topic = [{{ name = 't', partitions = 50, replicas = [1, 2, 3], size = '500MB' }}]\n\
-             fault = [{{ name = 'f', at = '0s', {fault} }}]"
-        );
-        run_text("4.4", &text).summary.catch_up.forecast
-    };
-    // 400 MB are left, and the card carries 1 MB/s.
-    let moves = forecast("kind = 'reassignment', add = 4, concurrency = 1");
-    let is_right = |ms| (380_000..500_000).contains(&ms);
-    assert!(
-        matches!(moves, Forecast::Needs(more) if is_right(more.as_millis())),
-        "{moves:?}"
-    );
-    let replace = |ids| forecast(&format!("kind = 'broker-replacement', brokers = {ids}"));
-    assert!(matches!(replace("[3]"), Forecast::Needs(_)));
-    assert_eq!(replace("[3, 2]"), Forecast::Unknown);
+fn the_backlog_of_replicas_includes_pending_moves() {
+    let text = "title = 'T'\nduration = '100s'\nbrokers = 4\nmachine.network.bandwidth = '1MB/s'\n\
+        topic = [{ name = 't', partitions = 50, replicas = [1, 2, 3], size = '500MB' }]\n\
+        fault = [{ name = 'f', at = '0s', kind = 'reassignment', add = 4, concurrency = 1 }]";
+    let summary = run_text("4.4", text).summary;
+
+    // The card has carried at most 100 MB.
+    let left = summary.at(ReadAt::EndOfLoad).catch_up.bytes;
+    assert!((400_000_000..425_000_000).contains(&left), "{left}");
 }
 
 #[test]

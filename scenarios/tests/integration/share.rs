@@ -5,7 +5,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Evaluation, Event, LagParts, NoObserver, Observer};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
-use isrlab_sim::summary::{LagSummary, METRICS, MetricId, Outlook, ReadAt, RunSummary};
+use isrlab_sim::summary::{LagSummary, METRICS, MetricId, Progress, ReadAt, RunSummary};
 
 use crate::outcome::{simulate, spec};
 
@@ -133,11 +133,8 @@ fn a_backlog_of_jobs_that_always_fail_shrinks_without_throughput() {
     let group = "release.every = 1\nrelease.times = 5\nmax.poll.records = 1\nprocess.time = '20ms'";
     let summary = summary_of(SINGLES, group);
     let reader = &summary.at(ReadAt::EndOfLoad).lag.readers["g"];
-    let outlook = reader.outlook();
-    assert!(
-        matches!(outlook, Outlook::Shrinks(at) if (100..130).contains(&at.as_secs())),
-        "{outlook:?}"
-    );
+    let growth = reader.backlog.growth_per_s();
+    assert!((-10.0..-7.7).contains(&growth), "{growth}");
     assert_eq!(reader.backlog.throughput_per_s(), 0.0);
     assert_eq!(reader.unprocessed() + reader.backlog.records, 1_000);
 }
@@ -397,7 +394,7 @@ fn batches_that_are_being_processed_are_no_backlog() {
             [[share-group]]\nname = 'g'\nmembers = {members}
             record.process.time = '50ms'\nmax.poll.records = 5"
         ));
-        assert_eq!(lag.readers["g"].outlook().is_behind(), is_behind);
+        assert_eq!(lag.readers["g"].backlog.progress().is_behind(), is_behind);
     }
 }
 
@@ -410,7 +407,7 @@ fn the_end_of_a_large_batch_is_no_recovery() {
         [[producer]]\nname = 'p'\nrecords = 130\nrecord.bytes = 100
         arrivals = { kind = 'recorded', times = ['100ms', '58s'] }",
     );
-    assert_eq!(lag.readers["g"].outlook(), Outlook::KeepsUp(None));
+    assert_eq!(lag.readers["g"].backlog.progress(), Progress::KeepsUp(None));
 }
 
 #[test]
@@ -431,7 +428,7 @@ fn a_large_batch_does_not_hide_a_backlog() {
             record.process.time = '170ms'\nmax.poll.records = 5
             [[producer]]\nname = 'p'\nrecords = 140\nrecord.bytes = 100\n{load}"
         ));
-        assert!(lag.readers["g"].outlook().is_behind(), "{load}");
+        assert!(lag.readers["g"].backlog.progress().is_behind(), "{load}");
     }
 }
 
@@ -445,8 +442,10 @@ fn regular_waits_are_no_backlog() {
         ("write.latency = '2s'", false),
         ("[link.producer]\nlatency = '2s'", false),
     ] {
-        let outlook = lag_of(&format!("{ONE_OF_THREE}{group}")).readers["g"].outlook();
-        assert_eq!(outlook.is_behind(), is_behind, "{group}: {outlook:?}");
+        let progress = lag_of(&format!("{ONE_OF_THREE}{group}")).readers["g"]
+            .backlog
+            .progress();
+        assert_eq!(progress.is_behind(), is_behind, "{group}: {progress:?}");
     }
 }
 

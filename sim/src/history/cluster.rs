@@ -39,7 +39,14 @@ impl HistoryChecker {
             Change::Broker(it) if it.kind == BrokerChangeKind::RegistrationTimedOut => {
                 self.recovery.broker_stopped(now, it.broker)
             }
-            Change::FaultStarted { .. } => self.recovery.fault_started(now),
+            Change::FaultStarted {
+                fault, ref scope, ..
+            } => {
+                self.waits
+                    .exposure
+                    .on_fault(now, fault, scope, &self.config);
+                self.recovery.fault_started(now);
+            }
             Change::FaultEnded { .. } => self.recovery.fault_ended(now),
             _ => {}
         }

@@ -23,6 +23,17 @@ pub struct CheckerConfig {
     pub partitions: Vec<PartitionInfo>,
     /// Events identify a producer by its index here.
     pub producers: Vec<ProducerInfo>,
+    /// Events identify a fault by its index here. Without any, the checker does not ask whether records met them.
+    pub faults: Vec<FaultInfo>,
+}
+
+/// What the checker must know to decide whether a record meets a fault.
+#[derive(Clone, Debug)]
+pub struct FaultInfo {
+    /// How long each occurrence is active; `None` for the rest of the run.
+    pub length: Option<SimDuration>,
+    /// The ids of the brokers with which this fault would also hit a controller, in their process or rack.
+    pub controllers: Vec<i32>,
 }
 
 /// What the checker must know of a partition before the first event.

@@ -14,6 +14,10 @@ use crate::protocol::{Acks, Offset};
 pub struct Findings {
     /// The outcomes of all records.
     pub records: RecordCounts,
+    /// In the order of [`super::CheckerConfig::producers`].
+    pub producers: Vec<ProducerCounts>,
+    /// The scenario has faults, but no record was offered or waited while one was active.
+    pub misses_faults: bool,
     /// What consumers read, read again or missed.
     pub reads: ReadCounts,
     /// What mirrors duplicated or skipped.
@@ -55,6 +59,8 @@ pub struct Findings {
     /// in which other faults were active. `None` without
     /// a fault, while one is active, or if a partition was unhealthy at the end.
     pub recovery_time: Option<SimDuration>,
+    /// The longest such time so far. It is a lower bound if `recovery_time` is `None`.
+    pub recovery_time_min: SimDuration,
     /// The totals of the cluster over time, for plots.
     pub overview: Overview,
     /// The fixed bugs, if this run repeats another to confirm a cause. Callers only get such a run
@@ -86,6 +92,15 @@ pub struct RecordCounts {
     pub duplicated: u64,
     /// Records that a follower kept although its new leader had others at their offsets.
     pub diverged: u64,
+}
+
+/// The records of one producer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ProducerCounts {
+    /// Records that its application passed to it.
+    pub offered: u64,
+    /// Records that it reported as successful.
+    pub acknowledged: u64,
 }
 
 /// Counts of records, summed over all consumers.

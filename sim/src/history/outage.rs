@@ -142,8 +142,6 @@ pub struct Outages {
     /// The load may have missed them. One that outlasts the run ends at
     /// `SimTime::MAX`, unless the partition has an open outage.
     pub impaired: Timelines,
-    /// The number of partitions that can be impaired.
-    pub partitions_with_producers: usize,
     /// The longest wait of an application's record, late or not.
     pub wait_max: SimDuration,
     /// A valid record was offered, and the events showed when each record was done.

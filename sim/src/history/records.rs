@@ -121,7 +121,7 @@ impl HistoryChecker {
         match *event {
             RecordEvent::Checkpointed { .. } => {}
             RecordEvent::Sent { stream, records } => {
-                let offer = self.offer(records);
+                let offer = self.offer(stream, records);
                 self.stream(stream).buffered.push(offer);
             }
             RecordEvent::Blocked {
@@ -129,7 +129,7 @@ impl HistoryChecker {
                 records,
                 shortage,
             } => {
-                let mut offer = self.offer(records);
+                let mut offer = self.offer(stream, records);
                 offer.blocked_by = Some(shortage);
                 self.stream(stream).blocked.push(offer);
             }
@@ -243,7 +243,8 @@ impl HistoryChecker {
 
     /// Counts records that an application passes to its producer now.
     #[inline]
-    fn offer(&mut self, records: u32) -> Offer {
+    fn offer(&mut self, stream: Stream, records: u32) -> Offer {
+        self.findings.producers[stream.producer as usize].offered += u64::from(records);
         self.waits.waiting += u64::from(records);
         self.findings.records.offered += u64::from(records);
         self.findings.overview.current().offered += u64::from(records);
@@ -370,6 +371,7 @@ impl HistoryChecker {
         }
         if outcome == Outcome::Acknowledged {
             self.acknowledged += records;
+            self.findings.producers[batch.stream.producer as usize].acknowledged += records;
             self.in_transit += if acks == Acks::None { records } else { 0 };
             self.findings.overview.current().acknowledged += records;
         } else if outcome == Outcome::Withdrawn {

@@ -232,30 +232,45 @@ impl RecoveryCheck {
         self.last_fault_end.filter(|_| !self.is_fault_active())
     }
 
-    /// Returns [`super::Findings::recovery_time`]. `outages` are those of the whole cluster,
+    /// Returns since when a partition has been under-replicated or offline; `None` if none is.
+    pub(super) fn degraded_since(&self) -> Option<SimTime> {
+        self.partitions
+            .iter()
+            .filter_map(|health| health.degraded_since)
+            .min()
+    }
+
+    /// Returns [`super::Findings::recovery_time_min`] at `end`. `outages` are those of the whole cluster,
     /// and every record is late after `late_after`.
     pub(super) fn longest_recovery(
         &self,
         outages: &Timeline,
         late_after: SimDuration,
-    ) -> Option<SimDuration> {
-        let last = self.quiet_since()?..SimTime::MAX;
-        if self.partitions.iter().any(|it| it.degraded_since.is_some()) {
-            return None;
+        end: SimTime,
+    ) -> SimDuration {
+        let last = self.quiet_since().map(|since| since..SimTime::MAX);
+        let mut degraded = self.degraded.clone();
+        if let Some(from) = self.degraded_since() {
+            degraded.add(Outage {
+                from,
+                until: end,
+                ..Outage::default()
+            });
         }
-        let mut trouble = self.degraded.clone();
+
+        let mut trouble = degraded.clone();
         trouble.add_all(outages);
         let trouble = trouble.listed();
         let (mut longest, mut so_far) = (SimDuration::ZERO, SimDuration::ZERO);
         let mut healed_at = SimTime::ZERO;
-        for quiet in self.between_faults.iter().chain([&last]) {
+        for quiet in self.between_faults.iter().chain(&last) {
             // A fault that interrupts a recovery pauses its clock, and does not restart it.
             if healed_at <= quiet.start {
                 so_far = SimDuration::ZERO;
             }
             // The next fault's outage begins before that fault, with the records that are in flight.
             let latest = quiet.start.max(quiet.end - late_after);
-            let degraded = self.degraded.listed();
+            let degraded = degraded.listed();
             let earlier = &degraded[..degraded.partition_point(|it| it.from < quiet.end)];
             let latest = earlier.last().map_or(latest, |it| latest.max(it.from));
             let has_begun = |it: &Outage| it.from <= latest || it.until < quiet.end;
@@ -264,7 +279,7 @@ impl RecoveryCheck {
             so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
             longest = longest.max(so_far);
         }
-        Some(longest)
+        longest
     }
 
     /// Returns since when a partition has had a running leader and enough members; `SimTime::MAX` if it lacks them.
@@ -368,8 +383,8 @@ mod tests {
                 ..Outage::default()
             });
         }
-        let longest = check.longest_recovery(&timeline, SimDuration::from_millis(5));
-        longest.unwrap().as_nanos() / 1_000_000
+        let longest = check.longest_recovery(&timeline, SimDuration::from_millis(5), SimTime::MAX);
+        longest.as_nanos() / 1_000_000
     }
 
     #[test]
@@ -397,8 +412,8 @@ mod tests {
             };
             check.set_status(SimTime::from_secs(at_s), PartitionIndex(0), status);
         }
-        let longest = check.longest_recovery(&Timeline::default(), SimDuration::ZERO);
-        assert_eq!(longest, Some(SimDuration::from_secs(2)));
+        let longest = check.longest_recovery(&Timeline::default(), SimDuration::ZERO, SimTime::MAX);
+        assert_eq!(longest, SimDuration::from_secs(2));
     }
 
     #[test]

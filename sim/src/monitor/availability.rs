@@ -64,7 +64,7 @@ impl Monitor {
             kind,
         };
         self.publish(Change::Broker(change), out);
-        self.backlog.readings.clear();
+        self.expect_backlog_peak();
         if kind == BrokerChangeKind::Stopped {
             for record in &mut self.partitions {
                 record.slow_leader.take_if(|(slow, _)| *slow == broker);
@@ -333,7 +333,7 @@ impl Monitor {
             && status.reassignment_backlog.is_some()
             && !self.backlog.has_pending_moves
         {
-            self.backlog.readings.clear();
+            self.expect_backlog_peak();
         }
         if old != status {
             self.stats.catch_up.was_out_of_sync[partition] |= status.is_out_of_sync();

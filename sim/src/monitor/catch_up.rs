@@ -6,7 +6,7 @@ use super::{Monitor, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::records::Records;
-use crate::summary::Trend;
+use crate::summary::Growth;
 
 /// The number of readings in a whole run.
 const READINGS: u64 = 128;
@@ -15,16 +15,18 @@ const READINGS: u64 = 128;
 pub(super) struct BacklogReadings {
     interval: SimDuration,
     due: SimTime,
-    /// The last reading included moves that had not begun, so their start changes no trend.
+    /// The last reading included moves that had not begun, so their start adds no backlog.
     pub has_pending_moves: bool,
-    /// The backlog in bytes since the last change of a fault, broker or assignment.
-    pub readings: Trend,
+    /// A fault, a broker or an assignment has changed, and no replica has fetched from behind since.
+    may_peak: bool,
+    /// The records that all replicas outside their ISRs lack, also on stopped brokers.
+    lag: Growth,
 }
 
 impl BacklogReadings {
-    /// A replica outside the ISR fetches. If that begins a trend, the backlog may be at its peak.
+    /// Handles a fetch of a replica that is too far behind to join the ISR.
     pub(super) fn on_catching_up(&mut self, now: SimTime) {
-        if self.readings.buckets().is_empty() {
+        if std::mem::take(&mut self.may_peak) {
             self.due = now;
         }
     }
@@ -32,15 +34,16 @@ impl BacklogReadings {
     pub(crate) fn new(duration: SimDuration) -> Self {
         BacklogReadings {
             interval: (duration / READINGS).max(SimDuration::from_millis(1)),
+            may_peak: true,
             ..BacklogReadings::default()
         }
     }
 }
 
 impl Monitor {
-    /// Forgets the readings, because a fault starts or ends.
-    pub(crate) fn restart_trend(&mut self) {
-        self.backlog.readings.clear();
+    /// Reads the backlog when the next replica begins to catch up, because it is largest then.
+    pub(crate) fn expect_backlog_peak(&mut self) {
+        self.backlog.may_peak = true;
     }
 
     #[inline(always)]
@@ -58,7 +61,10 @@ impl Monitor {
         now: SimTime,
     ) {
         let targets = BTreeMap::from_iter(pending.map(|(partition, target)| (*partition, target)));
-        let (mut replicas, mut bytes) = (0, 0u64);
+        let mut replicas = 0;
+        let mut bytes = 0u64;
+        let mut lag = 0i64;
+
         for partition in view.partitions() {
             let (record, target) = (&self.partitions[partition], targets.get(&partition));
             if target.is_none() && record.isr == record.replicas {
@@ -70,6 +76,12 @@ impl Monitor {
                 if !is_wanted || record.isr.contains(slot) {
                     continue;
                 }
+                if record.replicas.contains(slot) {
+                    lag = lag.saturating_add(
+                        view.follower_lag(view.latest_log(partition), view.replica_on(host)),
+                    );
+                }
+
                 // A restarted broker can fetch before it serves requests.
                 if !view.brokers[host.broker.index()].is_serving()
                     && !view.replica_on(host).is_following()
@@ -85,12 +97,10 @@ impl Monitor {
                 }
             }
         }
+
         let backlog = &mut self.backlog;
-        if replicas > 0 || !backlog.readings.buckets().is_empty() {
-            backlog
-                .readings
-                .add(now, bytes.try_into().unwrap_or(i64::MAX));
-        }
+        backlog.lag.add(now, lag, lag > 0);
+        self.stats.is_follower_lag_growing = backlog.lag.change_per_s() > 0.0;
         backlog.has_pending_moves = !targets.is_empty();
         backlog.due = now + backlog.interval;
         let catch_up = &mut self.stats.catch_up;

@@ -658,7 +658,6 @@ impl Monitor {
                 });
             }
         }
-        self.stats.catch_up.predict(&self.backlog.readings);
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();
         self.stats.clone()

@@ -10,6 +10,8 @@ pub enum CutShort {
     LeaderChanged(PartitionIndex, SimTime),
     /// A replica left the ISR at this time.
     IsrShrank(PartitionIndex, SimTime),
+    /// The first occurrence of the fault with this name ends at this time, after the load.
+    Fault(String, SimTime),
     /// The operation with this name had steps left.
     Operation(String),
     /// The partition was still being reassigned.
@@ -44,6 +46,7 @@ impl CutShort {
             | CutShort::Outage(partition)
             | CutShort::NoLeader(partition) => Some(partition),
             CutShort::Records
+            | CutShort::Fault(..)
             | CutShort::NoMajority
             | CutShort::Operation(_)
             | CutShort::Backlog(_)
@@ -54,10 +57,12 @@ impl CutShort {
         }
     }
 
-    /// Returns the time of a change; `None` for something that never ended.
+    /// Returns the time of a change or of a fault's end; `None` for something that never ended.
     pub fn at(&self) -> Option<SimTime> {
         match *self {
-            CutShort::LeaderChanged(_, at) | CutShort::IsrShrank(_, at) => Some(at),
+            CutShort::LeaderChanged(_, at)
+            | CutShort::IsrShrank(_, at)
+            | CutShort::Fault(_, at) => Some(at),
             _ => None,
         }
     }

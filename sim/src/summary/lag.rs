@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Backlog, Outlook};
+use super::Backlog;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Drained, LagParts, LagSample, PartitionIndex, QuietRises};
 use crate::properties::Property;
@@ -202,23 +202,6 @@ impl ReaderSummary {
     /// False for a share group.
     pub fn is_mirror(&self) -> bool {
         self.kind == ReaderKind::Mirror
-    }
-
-    /// Predicts the future of the whole backlog. It keeps up only if each partition does.
-    pub fn outlook(&self) -> Outlook {
-        let mut outlook = self.backlog.outlook();
-        for PartitionLag { backlog, .. } in &self.partitions {
-            outlook = match (outlook.gone_at(), backlog.outlook()) {
-                (None, _) => break,
-                (_, Outlook::Stuck(_)) => Outlook::Steady,
-                // The trend of a partition that often waits for the others says little.
-                _ if backlog.takes_turns() => continue,
-                (Some(total), Outlook::Shrinks(own)) => Outlook::Shrinks(own.max(total)),
-                (_, own) if own.is_behind() => Outlook::Steady,
-                _ => continue,
-            };
-        }
-        outlook
     }
 }
 

@@ -5,25 +5,23 @@
 
 mod backlog;
 mod bottleneck;
-mod catch_up;
 mod cut_short;
+mod growth;
 mod invariant;
 mod lag;
 pub mod metric;
 mod operation;
 mod properties;
-mod trend;
 
-pub use backlog::{Backlog, Outlook};
+pub use backlog::{Backlog, Progress};
 pub use bottleneck::{Bottleneck, LimitKind};
-pub use catch_up::{CatchUp, Forecast};
 pub use cut_short::CutShort;
+pub(crate) use growth::Growth;
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use operation::OperationSummary;
 pub use properties::PropertyHistory;
-pub(crate) use trend::Trend;
 
 use std::ops::Range;
 
@@ -94,8 +92,8 @@ pub struct RunSummary {
     pub hw_pause_max_ns: u64,
     /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
-    /// When a log or an ISR last changed while a replica outside that ISR lacked records.
-    pub lag_outside_isr_at: SimTime,
+    /// Whether the replicas outside their ISRs were falling further behind. Their lag is measured like the growth of a [`Backlog`].
+    pub is_follower_lag_growing: bool,
     /// Requests that producers created.
     pub requests: u64,
     /// Successful requests. With acks=0 these are all sent requests.
@@ -156,6 +154,19 @@ pub struct RunSummary {
     pub lag: LagSummary,
     /// Whether the faults had an effect, and the checks anything to test.
     pub exercised: Exercised,
+}
+
+/// The replicas of running brokers that are outside their ISRs. Those that an operation has yet to add count too.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CatchUp {
+    /// The number of replicas, over all partitions.
+    pub replicas: u64,
+    /// The backlog: the bytes that their leaders have and that they lack.
+    pub bytes: u64,
+    /// The largest backlog of all readings.
+    pub bytes_max: u64,
+    /// By partition: whether it ever lacked a replica in its ISR, or was reassigned.
+    pub was_out_of_sync: Vec<bool>,
 }
 
 /// An event that ends a wait in a producer.
@@ -375,6 +386,8 @@ pub struct ConsumerStats {
     /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
     /// without consumers, or if one never caught up.
     pub caught_up_ns: Option<u64>,
+    /// A lower bound for `caught_up_ns`. A consumer that has not caught up counts with the time since its start.
+    pub caught_up_min_ns: u64,
 }
 
 impl ConsumerStats {

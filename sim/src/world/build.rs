@@ -12,7 +12,7 @@ use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::history::{CheckerConfig, Outages, PartitionInfo, ProducerInfo};
+use crate::history::{CheckerConfig, FaultInfo, Outages, PartitionInfo, ProducerInfo};
 use crate::monitor::Monitor;
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::BrokerEpoch;
@@ -31,7 +31,8 @@ use crate::protocol::{
     UNKNOWN_OFFSET,
 };
 use crate::spec::{
-    ClusterSpec, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError, TimerPhases,
+    ClusterSpec, EarlierTerms, FaultSpec, Node, PartitionSpec, PartitionStart, REPLICAS_MAX,
+    SpecError, Target, TimerPhases,
 };
 use crate::timestamps::Timestamps;
 
@@ -342,6 +343,29 @@ impl Cluster {
             observes_commits: true,
             partitions: partitions.collect(),
             producers: producers.collect(),
+            faults: spec
+                .faults
+                .iter()
+                .map(|fault| self.fault_info(fault))
+                .collect(),
+        }
+    }
+
+    fn fault_info(&self, fault: &FaultSpec) -> FaultInfo {
+        let mut controllers = Vec::new();
+        for voter in &self.spec.quorum.voters {
+            if let Node::Broker(id) = voter.node {
+                controllers.push(id);
+            } else if voter.faults.contains(&fault.name) {
+                controllers.extend(fault.effect.target().iter().flat_map(Target::ids));
+            }
+        }
+
+        let length = fault.effect.length();
+        let has_length = !length.is_zero() && !fault.effect.is_operation();
+        FaultInfo {
+            length: has_length.then_some(length),
+            controllers,
         }
     }
 

@@ -30,6 +30,8 @@ pub(super) struct Fault {
     delays: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
+    /// The scheduled end of the first occurrence, once that has begun.
+    pub first_end: Option<SimTime>,
     /// The named brokers and the end of each active occurrence, oldest first.
     active: VecDeque<(Vec<BrokerId>, SimTime)>,
     /// For a power loss: the flushed end offset of each log, by broker.
@@ -49,6 +51,7 @@ impl Fault {
             delay: SimDuration::ZERO,
             delays: (!spec.schedule.spread.is_zero()).then(|| streams.stream(&spec.name, "delay")),
             applied: 0,
+            first_end: None,
             active: VecDeque::new(),
             flushed: Vec::new(),
             unflushed: VecDeque::new(),
@@ -331,6 +334,7 @@ impl Cluster {
         fault.plan(fault.next.zip(every).map(|(at, every)| at + every));
         fault.schedule(index, &mut self.environment.scheduler);
         let spec = fault.spec.clone();
+        fault.first_end.get_or_insert(now + spec.effect.length());
         let (fault, end) = (index as usize, now + spec.effect.active_time());
         let brokers = self.named_brokers(&self.faults[fault]);
         self.faults[fault].active.push_back((brokers.clone(), end));

@@ -66,8 +66,11 @@ impl Cluster {
         });
         let (now, lag) = (self.now(), &self.spec.lag);
         let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
+
+        // A reader that polls once an hour must not count as keeping up throughout a short run.
+        let cycle_max = self.spec.duration / 4;
         self.read_lags(observer, |monitor, samples, cycle, observer| {
-            monitor.stats.lag.record(now, samples, cycle);
+            monitor.stats.lag.record(now, samples, cycle.min(cycle_max));
             if is_sample {
                 monitor.emit_lags(now, samples, observer);
             }

@@ -182,11 +182,11 @@ impl Cluster {
                 }
             }
             Scheduled::FaultStarts(fault) => {
-                self.environment.monitor.restart_trend();
+                self.environment.monitor.expect_backlog_peak();
                 self.start_fault(fault, observer);
             }
             Scheduled::FaultEnds(fault) => {
-                self.environment.monitor.restart_trend();
+                self.environment.monitor.expect_backlog_peak();
                 self.end_fault(fault, observer);
             }
             Scheduled::OperatorStep(fault) => {

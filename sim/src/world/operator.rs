@@ -41,11 +41,6 @@ impl Operator {
             Work::Moves(work) => &work.pending,
         }
     }
-
-    /// Whether another broker follows the current one.
-    pub(crate) fn has_pending_brokers(&self) -> bool {
-        matches!(&self.work, Work::Restarts(work) if work.brokers.len() > 1)
-    }
 }
 
 #[derive(Clone, Debug)]

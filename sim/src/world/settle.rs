@@ -103,6 +103,14 @@ impl Cluster {
         }
     }
 
+    /// Returns the faults whose first occurrence outlasts the load. The metrics show only a part of their cost.
+    pub(crate) fn unfinished_faults(&self) -> impl Iterator<Item = CutShort> {
+        self.faults.iter().filter_map(|fault| {
+            let end = fault.first_end?;
+            (end > self.spec.end_of_load()).then(|| CutShort::Fault(fault.spec.name.clone(), end))
+        })
+    }
+
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
         !self.operators.values().any(|it| it.has_next_poll)

@@ -1,10 +1,10 @@
-//! Collects the totals of a run, and the readings for its forecasts.
+//! Collects the totals of a run.
 
 use super::operator::Operator;
 use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
-use crate::summary::{Forecast, RunSummary};
+use crate::summary::RunSummary;
 
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.
@@ -26,11 +26,11 @@ impl Cluster {
             .environment
             .monitor
             .finish(view!(self), applications, now, observer);
-        // The trend does not tell how long the later brokers will take.
-        if matches!(summary.catch_up.forecast, Forecast::Needs(_))
-            && self.operators.values().any(Operator::has_pending_brokers)
-        {
-            summary.catch_up.forecast = Forecast::Unknown;
+
+        for (consumer, spec) in applications.iter().zip(&self.spec.consumers) {
+            let so_far = consumer.caught_up_after().unwrap_or(now - spec.start);
+            let longest = &mut summary.consumers.caught_up_min_ns;
+            *longest = so_far.as_nanos().max(*longest);
         }
         for group in &self.share_groups {
             group.add_counts(&mut summary.lag.groups);
@@ -82,7 +82,7 @@ impl Cluster {
         })
     }
 
-    /// Measures how far replicas and consumers are behind. Forecasts use the trend of these readings.
+    /// Measures how far replicas and consumers are behind.
     pub(super) fn read_backlog(&mut self, now: SimTime) {
         let monitor = &mut self.environment.monitor;
         let pending = self.operators.values().flat_map(Operator::pending_moves);

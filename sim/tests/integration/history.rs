@@ -46,6 +46,7 @@ impl Script {
             linger: ms(0),
         };
         let checker = HistoryChecker::new(CheckerConfig {
+            faults: Vec::new(),
             duration: ms(100_000),
             quiet_time: ms(60_000),
             outage_threshold: ms(1_000),

@@ -62,6 +62,7 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     events.sort_by_key(|(time_ms, _)| *time_ms);
     let time = |time_ms: i64| SimTime::from_millis((time_ms - start).max(0) as u64);
     let mut checker = HistoryChecker::new(CheckerConfig {
+        faults: Vec::new(),
         observes_commits: false,
         ..plan.checker.clone()
     });

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use isrlab_runner::Fact;
 use isrlab_sim::event::PartitionIndex;
-use isrlab_sim::summary::{Bottleneck, Forecast, LimitKind, MetricId, OperationSummary};
+use isrlab_sim::summary::{Bottleneck, LimitKind, MetricId, OperationSummary};
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -144,20 +144,9 @@ fn overload(run: &RunDetails) -> Option<String> {
 
 fn catch_up(run: &RunDetails) -> Option<String> {
     let catch_up = &run.end_of_load().catch_up;
-    let rate = bytes(catch_up.growth_bytes_per_s.unsigned_abs() as f64);
-    let forecast = match catch_up.forecast {
-        Forecast::Done => return None,
-        Forecast::Needs(more) => format!(
-            "falls by {rate}/s, and will be gone in about {}",
-            duration((ms(more.as_nanos()) / 1e3).ceil() * 1e3)
-        ),
-        Forecast::Unknown => "remains; a longer --duration shows for how long".to_owned(),
-        Forecast::Never if catch_up.growth_bytes_per_s > 0 => format!("grows by {rate}/s"),
-        Forecast::Never => "does not fall".to_owned(),
-    };
-    Some(format!(
-        "at the end, the backlog of {} {forecast}",
-        counted(catch_up.replicas, "replica")
+    (catch_up.bytes > 0).then(|| format!(
+        "when the load ended, {} still had {} to copy (the peak was {}). A longer --duration shows how that ends",
+        counted(catch_up.replicas, "replica"), bytes(catch_up.bytes as f64), bytes(catch_up.bytes_max as f64)
     ))
 }
 

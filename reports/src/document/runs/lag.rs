@@ -7,7 +7,7 @@ use isrlab_sim::event::{Drained, QuietRises, TaskState};
 use isrlab_sim::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_sim::protocol::formula::{Formula, MirrorFormula, ReaderKind};
 use isrlab_sim::spec::{Effect, PartitionAction};
-use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, Outlook, PartitionLag, ReaderSummary};
+use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, PartitionLag, Progress, ReaderSummary};
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Cell};
@@ -15,7 +15,7 @@ use crate::human::{self, count, ms};
 use crate::run_log::{Details, RunDetails};
 use crate::wording::is_main;
 
-/// From 1 s on it rounds to 100 ms, because samples and predictions are not exact to the millisecond.
+/// From 1 s on it rounds to 100 ms, because samples are not exact to the millisecond.
 fn time(at: SimTime) -> String {
     match ms(at.as_nanos()) {
         ms if ms < 1_000.0 => human::duration(ms),
@@ -32,17 +32,17 @@ fn rate(per_s: f64) -> Cell {
     })
 }
 
-fn describe(outlook: Outlook, backlog: &Backlog) -> String {
-    match outlook {
-        Outlook::Gone(_) if backlog.records_max == 0 => "no backlog".into(),
-        Outlook::Gone(at) | Outlook::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
-        Outlook::KeepsUp(None) => "keeps up".into(),
-        Outlook::Shrinks(at) => format!("catches up at ~{}", time(at)),
-        Outlook::Steady => "stays behind".into(),
-        Outlook::Grows => "falls further behind".into(),
-        Outlook::Stuck(since) => format!("no progress since {}", time(since)),
-        Outlook::Down(TaskState::Failed(error)) => format!("failed with {}", error.name()),
-        Outlook::Down(_) => "stopped".into(),
+fn describe(backlog: &Backlog) -> String {
+    match backlog.progress() {
+        Progress::KeepsUp(_) if backlog.records_max == 0 => "no backlog".into(),
+        Progress::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
+        Progress::KeepsUp(None) => "keeps up".into(),
+        Progress::Behind if backlog.growth_per_s() > 0.0 => "falls further behind".into(),
+        Progress::Behind if backlog.growth_per_s() < 0.0 => "is catching up".into(),
+        Progress::Behind => "is behind".into(),
+        Progress::Stuck(since) => format!("no progress since {}", time(since)),
+        Progress::Down(TaskState::Failed(error)) => format!("failed with {}", error.name()),
+        Progress::Down(_) => "stopped".into(),
     }
 }
 
@@ -53,18 +53,13 @@ type Rank = Reverse<(bool, bool, bool, i64)>;
 fn row(
     run: &RunDetails,
     (name, reader): (&String, &ReaderSummary),
-    total: Outlook,
     partition: Option<&PartitionLag>,
 ) -> (Rank, [Cell; 8]) {
-    let (backlog, outlook, reported) = match partition {
-        Some(it) => (&it.backlog, it.backlog.outlook(), it.reported),
-        None => (&reader.backlog, total, reader.recommended().last),
+    let (backlog, reported) = match partition {
+        Some(partition) => (&partition.backlog, partition.reported),
+        None => (&reader.backlog, reader.recommended().last),
     };
-    // Partitions that take turns get faster when others are done.
-    let outlook = match (outlook, total) {
-        (Outlook::Shrinks(own), Outlook::Shrinks(all)) => Outlook::Shrinks(own.min(all)),
-        _ => outlook,
-    };
+    let progress = backlog.progress();
     let only = partition.or(reader.partitions.iter().exactly_one().ok());
     let kind = reader.kind.name();
     let unprocessed = partition.map_or_else(|| reader.unprocessed(), |it| it.unprocessed);
@@ -83,23 +78,23 @@ fn row(
         Cell::count(backlog.records_max),
         rate(backlog.growth_per_s()),
         rate(backlog.throughput_per_s()),
-        match (partition, outlook) {
-            (Some(it), Outlook::Down(_)) => {
-                format!("task {} {}", it.task, describe(outlook, backlog)).into()
+        match (partition, progress) {
+            (Some(it), Progress::Down(_)) => {
+                format!("task {} {}", it.task, describe(backlog)).into()
             }
-            (_, Outlook::Gone(_) | Outlook::KeepsUp(_)) if unprocessed > 0 => {
+            (_, Progress::KeepsUp(_)) if unprocessed > 0 => {
                 format!("{} never processed", count(unprocessed)).into()
             }
-            _ => describe(outlook, backlog).into(),
+            _ => describe(backlog).into(),
         },
         (only.and_then(|it| it.described)).map_or("".into(), |it| known(it.start_offset)),
         known(reported.unwrap_or(-1)),
     ];
-    let is_stalled = matches!(outlook, Outlook::Stuck(_) | Outlook::Down(_));
+    let is_stalled = matches!(progress, Progress::Stuck(_) | Progress::Down(_));
     let rank = (
         partition.is_none(),
         is_stalled,
-        outlook.is_behind(),
+        progress.is_behind(),
         backlog.records,
     );
     (Reverse(rank), cells)
@@ -118,11 +113,9 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     ];
     let mut blocks = details.table(titles, |run| {
         let rows = run.end_of_load().lag.readers.iter().flat_map(|reader| {
-            let (all, total) = (&reader.1.partitions, reader.1.outlook());
+            let all = &reader.1.partitions;
             let single = all.iter().filter(|_| all.len() > 1).map(Some);
-            single
-                .chain([None])
-                .map(move |it| row(run, reader, total, it))
+            single.chain([None]).map(move |it| row(run, reader, it))
         });
         rows.sorted_by_key(|it| it.0).map(|it| it.1).collect()
     });

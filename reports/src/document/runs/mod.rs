@@ -216,7 +216,7 @@ impl Subject {
             Subject::Metrics
         } else if readers
             .iter()
-            .any(|it| it.outlook().is_behind() || it.unprocessed() > 0)
+            .any(|it| it.backlog.progress().is_behind() || it.unprocessed() > 0)
         {
             Subject::Backlogs
         } else if !readers.is_empty() {

@@ -67,7 +67,7 @@ impl<R> Backlogs<R> {
 pub(super) struct Lags {
     /// By partition; empty if the cluster has no reader.
     readers: Vec<Vec<Reader>>,
-    /// The trend of each consumer, without those of mirrors.
+    /// The backlog of each consumer, without those of mirrors.
     consumers: Vec<Backlog>,
     mirrors: Vec<Backlogs<MirrorRecord>>,
     share_groups: Vec<Backlogs<ShareRecord>>,
@@ -285,9 +285,6 @@ impl Monitor {
             for slot in record.replicas.iter().filter(|&it| it != record.latest) {
                 let lag = view.follower_lag(leader, view.replica(partition, slot));
                 stats.lag_messages_max = stats.lag_messages_max.max(lag);
-                if lag > 0 && !record.isr.contains(slot) {
-                    stats.lag_outside_isr_at = now;
-                }
             }
         }
         while let Some(partition) = lags.stale_readers.pop() {
@@ -309,7 +306,7 @@ impl Monitor {
         }
     }
 
-    /// Adds a sample to the trend of each consumer.
+    /// Adds a sample to the backlog of each consumer.
     pub(crate) fn sample_consumers(
         &mut self,
         spec: &ClusterSpec,
@@ -336,9 +333,14 @@ impl Monitor {
         }
     }
 
-    /// Names the first reader whose backlog grows.
+    /// Names the first reader that is [falling behind](Backlog::is_falling_behind).
     pub(crate) fn reader_falling_behind(&self, spec: &ClusterSpec) -> Option<String> {
-        if let Some(index) = self.lags.consumers.iter().position(Backlog::is_growing) {
+        if let Some(index) = self
+            .lags
+            .consumers
+            .iter()
+            .position(Backlog::is_falling_behind)
+        {
             return Some(format!("consumer {}", spec.consumers[index].name));
         }
         let (name, reader) = self
@@ -346,7 +348,7 @@ impl Monitor {
             .lag
             .readers
             .iter()
-            .find(|(_, it)| it.backlog.is_growing())?;
+            .find(|(_, it)| it.backlog.is_falling_behind())?;
         Some(format!("{} {name}", reader.kind))
     }
 

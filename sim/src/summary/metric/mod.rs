@@ -10,7 +10,7 @@ use std::fmt;
 
 pub use table::{METRICS, MetricId};
 
-use super::{Forecast, LimitKind, ReadAt, RunSummary};
+use super::{LimitKind, ReadAt, RunSummary};
 use crate::spec::ClusterSpec;
 
 /// The unit of a [`Metric`].
@@ -130,13 +130,6 @@ impl Premise {
             outages.is_measured && outages.has_application_records
         },
     };
-    const FORECAST: Premise = Premise {
-        sentence: "all replicas were in sync, or their backlog had a trend",
-        holds: |summary| match summary.catch_up.forecast {
-            Forecast::Needs(_) | Forecast::Never => true,
-            Forecast::Done | Forecast::Unknown => summary.history.health.time_to_sync.is_some(),
-        },
-    };
     const ACKNOWLEDGED: Premise = Premise {
         sentence: "a produce request succeeded",
         holds: |summary| summary.requests_acked > 0,
@@ -252,10 +245,10 @@ pub enum Reading {
         /// The longest period that the value ignores. A limit above 0 and below this is not tested either.
         ignored_ns: u64,
     },
-    /// The time until an event that never happened. It exceeds every upper limit, and tables have no value.
-    Never {
-        /// How long the run waited for the event.
-        waited_ns: u64,
+    /// The time until an event that has not happened yet. Tables have no value.
+    Unfinished {
+        /// The lower bound: how long the run has waited for the event.
+        so_far_ns: u64,
     },
     /// A latency that looks shorter because some records were never acknowledged.
     Unacknowledged {
@@ -280,6 +273,8 @@ pub enum OverSeeds {
 pub enum Component {
     /// Brokers and their load.
     Brokers,
+    /// The waits of records, with their latencies and outages. A run with faults tests them only if a record meets a fault.
+    Waits,
     /// The controller's view of leaders, ISRs and brokers.
     Controller,
     /// Consumers, including those of mirrors.
@@ -302,7 +297,7 @@ impl Component {
     /// Whether the cluster has this part.
     pub fn is_in(self, spec: &ClusterSpec) -> bool {
         match self {
-            Self::Brokers | Self::Controller => true,
+            Self::Brokers | Self::Waits | Self::Controller => true,
             Self::Consumers => !spec.consumers.is_empty(),
             Self::Mirrors => !spec.lag.mirrors.is_empty(),
             Self::ShareGroups => !spec.lag.share_groups.is_empty(),
@@ -388,7 +383,7 @@ impl Metric {
             Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. } => {
                 Some(value)
             }
-            Reading::Never { .. } => None,
+            Reading::Unfinished { .. } => None,
             Reading::Unacknowledged { measured_ns, .. } => measured_ns.map(MetricValue::Nanos),
         }
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use super::{MetricValue, Reading};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::TaskState;
-use crate::history::{LatencyQuantiles, Recovery, TimeInState, Timelines};
+use crate::history::{LatencyQuantiles, TimeInState, Timelines};
 use crate::protocol::TimeMs;
 use crate::summary::{
-    Backlog, Forecast, LagCounts, LimitKind, Outlook, ReadAt, ReaderSummary, RunSummary,
+    Backlog, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary, RunSummary,
 };
 
 pub(super) fn count(value: u64) -> Option<Reading> {
@@ -44,13 +44,10 @@ pub(super) fn leaderless(summary: &RunSummary) -> Option<Reading> {
     gauge(longest, summary.history.health.counts.offline > 0)
 }
 
-/// It rises while a replica is out of sync and does not catch up, and its leader still got
-/// records in the last tenth of the load.
+/// The lag rises if it grew under load, and a replica is still out of sync.
 pub(super) fn follower_lag(summary: &RunSummary) -> Option<Reading> {
-    let load_ns = summary.at(ReadAt::EndOfLoad).duration_ns;
     let is_rising = summary.history.health.time_to_sync.is_none()
-        && summary.lag_outside_isr_at.as_nanos() > load_ns / 10 * 9
-        && !matches!(summary.catch_up.forecast, Forecast::Needs(_));
+        && summary.at(ReadAt::EndOfLoad).is_follower_lag_growing;
     gauge(MetricValue::Count(summary.lag_messages_max), is_rising)
 }
 
@@ -82,70 +79,8 @@ pub(super) fn outages(
     )
 }
 
-pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
-    let outages = &summary.history.outages;
-    observed(
-        outages.wait_max,
-        outages.impaired.longest(),
-        SimDuration::ZERO,
-    )
-}
-
-/// The latency that the fraction `tail` of all records exceeds.
-pub(super) fn percentile(
-    summary: &RunSummary,
-    tail: f64,
-    of: fn(&LatencyQuantiles) -> u64,
-) -> Option<Reading> {
-    with_missed_latency(summary, of, |missed| 1.0 - tail / missed)
-}
-
-pub(super) fn mean_latency(summary: &RunSummary) -> Option<Reading> {
-    with_missed_latency(summary, |it| it.mean_ns, |missed| missed / 2.0)
-}
-
-/// Corrects a latency for coordinated omission: an even load would have had records in the impaired
-/// time in which none was waiting. Each would have waited for the rest of that time.
-///
-/// `weight` maps the fraction of such records to the part of that time by which the latency rises.
-fn with_missed_latency(
-    summary: &RunSummary,
-    of: fn(&LatencyQuantiles) -> u64,
-    weight: impl Fn(f64) -> f64,
-) -> Option<Reading> {
-    let outages = &summary.history.outages;
-    let all = outages.with_missed();
-    let missed = all.total() - outages.observed.total();
-    match latency(summary, of)? {
-        Reading::Exact(MetricValue::Nanos(nanos)) if missed > outages.threshold => {
-            let load_ns = summary.at(ReadAt::EndOfLoad).duration_ns as f64;
-            let partitions = all.partitions.iter().zip(&outages.observed.partitions);
-            let fractions = partitions.map(|(all, seen)| {
-                ((all.total() - seen.total()).as_nanos() as f64 / load_ns).min(1.0)
-            });
-            let fraction = fractions.sum::<f64>() / outages.partitions_with_producers as f64;
-            let (value, longest) = (SimDuration::from_nanos(nanos), outages.impaired.longest());
-            let rise_ns = missed.min(longest).as_nanos() as f64 * weight(fraction);
-            let corrected = longest.min(value + SimDuration::from_nanos(rise_ns as u64));
-            observed(value, corrected, SimDuration::ZERO)
-        }
-        other => Some(other),
-    }
-}
-
-/// At least one record would have been late in an impaired period.
-pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
-    let late = summary.history.records.delayed as i64;
-    let was_impaired = !summary.history.outages.impaired.longest().is_zero();
-    Some(Reading::Observed {
-        value: MetricValue::Count(late),
-        with_missed: MetricValue::Count(late.max(was_impaired.into())),
-        ignored_ns: 0,
-    })
-}
-
-pub(super) fn has_failed(outlook: Outlook) -> bool {
-    matches!(outlook, Outlook::Down(TaskState::Failed(_)))
+pub(super) fn has_failed(progress: Progress) -> bool {
+    matches!(progress, Progress::Down(TaskState::Failed(_)))
 }
 
 pub(super) fn partitions<'a>(
@@ -154,18 +89,13 @@ pub(super) fn partitions<'a>(
     all.flat_map(|it| &it.partitions).map(|it| &it.backlog)
 }
 
-/// Counts the tasks of a mirror that have a partition with such an outlook.
-pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(Outlook) -> bool) -> u64 {
+/// Counts the tasks of a mirror that have a partition in such a state.
+pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(Progress) -> bool) -> u64 {
     let counted = mirror
         .partitions
         .iter()
-        .filter(|it| is_counted(it.backlog.outlook()));
+        .filter(|it| is_counted(it.backlog.progress()));
     BTreeSet::from_iter(counted.map(|it| it.task)).len() as u64
-}
-
-pub(super) fn tasks_behind(mirror: &ReaderSummary) -> u64 {
-    // A slow growth shows in the total first.
-    tasks(mirror, Outlook::is_behind).max(mirror.outlook().is_behind().into())
 }
 
 pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<Reading> {
@@ -175,10 +105,16 @@ pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<Reading> {
     )))
 }
 
-pub(super) fn gone<'a>(mut readers: impl Iterator<Item = &'a ReaderSummary>) -> Option<Reading> {
-    nanos(readers.try_fold(0, |latest, reader| {
-        Some(reader.outlook().gone_at()?.as_nanos().max(latest))
-    })?)
+/// The time since which all readers have kept up; `None` if one is behind.
+pub(super) fn gone<'a>(readers: impl Iterator<Item = &'a ReaderSummary>) -> Option<Reading> {
+    let mut latest = SimTime::ZERO;
+    for reader in readers {
+        let Progress::KeepsUp(since) = reader.backlog.progress() else {
+            return None;
+        };
+        latest = latest.max(since.unwrap_or_default());
+    }
+    nanos(latest.as_nanos())
 }
 
 pub(super) fn signed(value: i64) -> Option<Reading> {
@@ -197,17 +133,6 @@ pub(super) fn longest(summary: &RunSummary, is_counted: fn(LimitKind) -> bool) -
         first.map_or(0, |it| it.time.as_nanos()),
         resources.map(|it| it.full_ns).max().unwrap_or(0),
     )
-}
-
-pub(super) fn estimate(summary: &RunSummary) -> Option<Reading> {
-    let health = &summary.history.health;
-    match summary.catch_up.forecast {
-        Forecast::Needs(more) => {
-            let so_far = summary.duration_ns - health.first_out_of_sync?.as_nanos();
-            nanos(so_far.saturating_add(more.as_nanos()))
-        }
-        _ => time_to_sync(summary),
-    }
 }
 
 pub(super) fn peak_percent(summary: &RunSummary) -> Option<Reading> {
@@ -229,14 +154,17 @@ pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<Re
     signed(backlogs.map(|it| it.records_max).max().unwrap_or(0))
 }
 
-pub(super) fn end(summary: &RunSummary) -> SimTime {
+fn end(summary: &RunSummary) -> SimTime {
     SimTime::from_nanos(summary.duration_ns)
 }
 
 /// The time from `since` until an event that did not happen.
 pub(super) fn never(summary: &RunSummary, since: SimTime) -> Option<Reading> {
-    let waited_ns = summary.duration_ns.saturating_sub(since.as_nanos());
-    Some(Reading::Never { waited_ns })
+    unfinished((end(summary) - since).as_nanos())
+}
+
+pub(super) fn unfinished(so_far_ns: u64) -> Option<Reading> {
+    Some(Reading::Unfinished { so_far_ns })
 }
 
 pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
@@ -249,32 +177,33 @@ pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
 
 pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
     let history = &summary.history;
-    match history.recovery_time {
-        Some(time) => nanos(time.as_nanos()),
-        // If all replicas are in sync during a fault, there is nothing to measure.
-        None if history.recovery == Recovery::FaultActive
-            && history.health.time_to_sync.is_none() =>
-        {
-            never(summary, end(summary))
-        }
-        None => never(summary, history.quiet_since?),
+    if let Some(time) = history.recovery_time {
+        return nanos(time.as_nanos());
+    }
+
+    let so_far = history.recovery_time_min;
+    match history.quiet_since {
+        Some(since) => unfinished(so_far.max(end(summary) - since).as_nanos()),
+        None if so_far.is_zero() => None,
+        None => unfinished(so_far.as_nanos()),
     }
 }
 
 pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
-    let all = || summary.operations.iter();
-    let unfinished = all().filter(|it| it.finished.is_none());
-    let history = &summary.history;
-    let lengths = all()
-        .filter_map(|it| it.duration())
-        .chain(history.reassignment_max);
-    match unfinished
-        .map(|it| it.started)
-        .chain(history.reassigning_since)
-        .min()
-    {
-        Some(started) => never(summary, started),
-        None => nanos(lengths.max()?.as_nanos()),
+    let operations = summary.operations.iter();
+    let lengths = operations.clone().filter_map(OperationSummary::duration);
+    let longest = lengths.chain(summary.history.reassignment_max).max();
+
+    let open = operations.filter(|operation| operation.finished.is_none());
+    let starts = open.map(|operation| operation.started);
+    match starts.chain(summary.history.reassigning_since).min() {
+        Some(start) => unfinished(
+            longest
+                .unwrap_or_default()
+                .max(end(summary) - start)
+                .as_nanos(),
+        ),
+        None => nanos(longest?.as_nanos()),
     }
 }
 

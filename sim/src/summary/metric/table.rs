@@ -7,7 +7,7 @@ use crate::history::Timelines;
 use crate::protocol::ProduceError;
 use crate::protocol::formula::{MirrorFormula, ShareFormula};
 use crate::summary::LimitKind::{Disk, Network, SocketBuffer, Throttle};
-use crate::summary::{Forecast, ReadAt, ReaderSummary};
+use crate::summary::{Progress, ReadAt, ReaderSummary};
 
 macro_rules! metrics {
     ($($id:ident, $name:literal, $label:expr, $unit:ident, $over_seeds:ident, $read_at:ident,
@@ -88,10 +88,10 @@ metrics! {
     AtMinIsrMs, "at_min_isr_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, ISR_CHECKED,
         |s| summed(s.history.health.at_min_isr),
         "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`).";
-    UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
+    UnavailableMs, "unavailable_ms", None, Milliseconds, Mean, Settled, Waits, Harm, WAITED,
         |s| outages(s, Timelines::total),
         "Total time of outages, summed over partitions. A partition has an outage while its records wait too long, by default for more than 1 s.";
-    UnavailableMsMax, "unavailable_ms_max", Some("longest outage"), Milliseconds, Max, Settled, Brokers, Harm, WAITED,
+    UnavailableMsMax, "unavailable_ms_max", Some("longest outage"), Milliseconds, Max, Settled, Waits, Harm, WAITED,
         |s| outages(s, Timelines::longest),
         "Longest outage of one partition.";
     LeaderlessMsMax, "leaderless_ms_max", Some("without a leader"), Milliseconds, Max, EndOfLoad, Controller, Unobserved, RAN,
@@ -178,13 +178,13 @@ metrics! {
     RecordsPending, "records_pending", Some("without outcome"), Count, Mean, Settled, Brokers, Unobserved, REQUESTED,
         |s| count(s.history.records.pending),
         "Records that never got an outcome.";
-    RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Brokers, Harm, APPLICATION_WAITED,
-        late_records,
+    RecordsDelayed, "records_delayed", None, Count, Mean, Settled, Waits, Harm, APPLICATION_WAITED,
+        |s| count(s.history.records.delayed),
         "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.";
-    ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Brokers, Harm, APPLICATION_WAITED,
-        longest_wait,
+    ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Waits, Harm, APPLICATION_WAITED,
+        |s| nanos(s.history.outages.wait_max.as_nanos()),
         "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.";
-    ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Brokers, Harm, WAITED,
+    ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Waits, Harm, WAITED,
         |s| outages(s, |it| it.cluster.total()),
         "Elapsed time in which any partition had an outage.";
     RecordsDuplicated, "records_duplicated", Some("written twice"), Count, Mean, Settled, Brokers, Harm, APPENDED,
@@ -217,26 +217,26 @@ metrics! {
     FetchesDelayed, "fetches_delayed", None, Count, Mean, EndOfLoad, Brokers, Unobserved, FETCHED,
         |s| count(s.fetches_delayed),
         "Fetches that had to wait for data.";
-    ProduceLatencyMinMs, "produce_latency_min_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
+    ProduceLatencyMinMs, "produce_latency_min_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
         |s| latency(s, |q| q.min_ns),
         "Shortest produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.";
-    ProduceLatencyMeanMs, "produce_latency_mean_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        mean_latency,
+    ProduceLatencyMeanMs, "produce_latency_mean_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
+        |s| latency(s, |q| q.mean_ns),
         "Mean produce latency.";
-    ProduceLatencyP50Ms, "produce_latency_p50_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| percentile(s, 0.5, |q| q.p50_ns),
+    ProduceLatencyP50Ms, "produce_latency_p50_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
+        |s| latency(s, |q| q.p50_ns),
         "Median produce latency, within 0.1 %.";
-    ProduceLatencyP90Ms, "produce_latency_p90_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| percentile(s, 0.1, |q| q.p90_ns),
+    ProduceLatencyP90Ms, "produce_latency_p90_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
+        |s| latency(s, |q| q.p90_ns),
         "90th percentile of produce latency, within 0.1 %.";
-    ProduceLatencyP99Ms, "produce_latency_p99_ms", Some("p99 latency"), Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| percentile(s, 0.01, |q| q.p99_ns),
+    ProduceLatencyP99Ms, "produce_latency_p99_ms", Some("p99 latency"), Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
+        |s| latency(s, |q| q.p99_ns),
         "99th percentile of produce latency, within 0.1 %.";
-    ProduceLatencyP999Ms, "produce_latency_p999_ms", None, Milliseconds, Mean, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| percentile(s, 0.001, |q| q.p999_ns),
+    ProduceLatencyP999Ms, "produce_latency_p999_ms", None, Milliseconds, Mean, Settled, Waits, Unobserved, ACKNOWLEDGED,
+        |s| latency(s, |q| q.p999_ns),
         "99.9th percentile of produce latency, within 0.1 %.";
-    ProduceLatencyMaxMs, "produce_latency_max_ms", None, Milliseconds, Max, Settled, Brokers, Unobserved, ACKNOWLEDGED,
-        |s| percentile(s, 0.0, |q| q.max_ns),
+    ProduceLatencyMaxMs, "produce_latency_max_ms", None, Milliseconds, Max, Settled, Waits, Unobserved, ACKNOWLEDGED,
+        |s| latency(s, |q| q.max_ns),
         "Longest produce latency.";
     RecordsRead, "records_read", None, Count, Mean, Settled, Consumers, Benefit, RAN,
         |s| count(s.history.reads.read),
@@ -257,7 +257,7 @@ metrics! {
         |s| signed(s.consumers.lag_max),
         "Most committed records of a partition that a consumer had not read. Unlike `records-lag-max`, it also grows without fetches.";
     ConsumerCaughtUpMs, "consumer_caught_up_ms", None, Milliseconds, Mean, EndOfLoad, Consumers, Unobserved, CONSUMED,
-        |s| s.consumers.caught_up_ns.map_or(never(s, end(s)), nanos),
+        |s| s.consumers.caught_up_ns.map_or(unfinished(s.consumers.caught_up_min_ns), nanos),
         "Longest time from the start of a consumer until it had reached the high watermark of each partition once.";
     ConsumerGapMsMax, "consumer_gap_ms_max", Some("longest consumer pause"), Milliseconds, Max, Settled, Consumers, Unobserved, CONSUMED,
         |s| nanos(s.consumers.gap_max_ns),
@@ -301,12 +301,6 @@ metrics! {
     LogAppendTimeBackAcrossEpochs, "log_append_time_back_across_epochs", None, Count, Mean, Settled, Timestamps, Unobserved, APPEND_TIME_STORED,
         |s| count(s.timestamps.append_time_back_across_epochs),
         "Batches with an earlier LogAppendTime than the batch before, with an election between the two.";
-    RecoveryEstimateMs, "recovery_estimate_ms", None, Milliseconds, Mean, EndOfLoad, Brokers, Unobserved, RAN,
-        estimate,
-        "Measured or predicted time until all replicas are in sync. A prediction extends the backlog's final trend.";
-    RecoveryNever, "recovery_never", Some("never in sync"), Count, Mean, EndOfLoad, Brokers, Unobserved, FORECAST,
-        |s| count((s.catch_up.forecast == Forecast::Never).into()),
-        "Whether replicas will never catch up: 1 if their backlog did not fall at the end of the load, else 0.";
     CatchUpBytesLast, "catch_up_bytes_last", Some("behind at the end"), Bytes, Mean, EndOfLoad, Brokers, Unobserved, HAD_RECORDS,
         |s| count(s.catch_up.bytes),
         "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy.";
@@ -471,7 +465,7 @@ metrics! {
     MirrorPartitionBacklogMax, "mirror_partition_backlog_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| peak(partitions(s.lag.mirrors())), PARTITION_BACKLOG_MAX;
     MirrorPartitionsBehind, "mirror_partitions_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(partitions(s.lag.mirrors()).filter(|it| it.outlook().is_behind()).count() as u64), PARTITIONS_BEHIND;
+        |s| count(partitions(s.lag.mirrors()).filter(|it| it.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
     ShareBacklogLast, "share_backlog_last", Some("final group backlog"), Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(|it| it.backlog.records).sum()), BACKLOG_LAST;
     ShareBacklogMax, "share_backlog_max", Some("peak group backlog"), Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
@@ -485,15 +479,15 @@ metrics! {
     SharePartitionBacklogMax, "share_partition_backlog_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| peak(partitions(s.lag.share_groups())), PARTITION_BACKLOG_MAX;
     SharePartitionsBehind, "share_partitions_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(partitions(s.lag.share_groups()).filter(|it| it.outlook().is_behind()).count() as u64), PARTITIONS_BEHIND;
+        |s| count(partitions(s.lag.share_groups()).filter(|it| it.progress().is_behind()).count() as u64), PARTITIONS_BEHIND;
     MirrorTasksFailed, "mirror_tasks_failed", Some("mirror tasks failed"), Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| count(s.lag.mirrors().map(|it| tasks(it, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end.";
     MirrorTasksBehind, "mirror_tasks_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| count(s.lag.mirrors().map(tasks_behind).sum()),
+        |s| count(s.lag.mirrors().map(|mirror| tasks(mirror, Progress::is_behind)).sum()),
         "Tasks of mirrors that are behind at the end, or have failed.";
     ShareGroupsBehind, "share_groups_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| count(s.lag.share_groups().filter(|it| it.outlook().is_behind()).count() as u64),
+        |s| count(s.lag.share_groups().filter(|group| group.backlog.progress().is_behind()).count() as u64),
         "Share groups that are behind at the end.";
     ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(ReaderSummary::unprocessed).sum()),
@@ -518,9 +512,8 @@ const LAG_QUIET_RISE_MAX: &str =
     "Largest rise of a partition's reported lag without new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";
 const BACKLOG_MAX: &str = "Largest backlog of one mirror or share group, in records.";
-const BACKLOG_GROWTH_PER_S: &str =
-    "Change of the total backlog at the end, in records per second; 0 without a clear trend.";
-const BACKLOG_GONE_MS: &str = "Time from which the backlog has only records in flight. After the run's end it is a prediction.";
+const BACKLOG_GROWTH_PER_S: &str = "Change of the total backlog in records per second, over the second half of the time since the reader last kept up. A rise counts only if the reader has never been behind for so long.";
+const BACKLOG_GONE_MS: &str = "When the reader last caught up; 0 if it was never behind.";
 const THROUGHPUT_PER_S: &str = "Records processed per second. Each mirror or share group counts from the first to the last time that it had any.";
 const PARTITION_BACKLOG_MAX: &str = "Largest backlog in one partition, in records.";
 const PARTITIONS_BEHIND: &str = "Partitions that are behind at the end.";

@@ -1,0 +1,79 @@
+//! Finds out whether any record met a fault. If none did, the waits of a run say nothing about its faults.
+//!
+//! A record *meets* a fault if it is offered or waits while the fault is active.
+
+use std::ops::Range;
+
+use super::CheckerConfig;
+use crate::engine::SimTime;
+use crate::event::{PartitionIndex, Scope};
+use crate::spec::Node;
+
+/// The faults that no record has met so far.
+#[derive(Clone, Debug)]
+pub(super) struct Exposure {
+    /// By partition: the periods with an active fault, in order and without overlaps. Empty once a record has met one.
+    periods: Vec<Vec<Range<SimTime>>>,
+}
+
+impl Exposure {
+    pub(super) fn new(config: &CheckerConfig) -> Self {
+        let has_faults = !config.faults.is_empty();
+        let partitions = if has_faults {
+            config.partitions.len()
+        } else {
+            0
+        };
+        Exposure {
+            periods: vec![Vec::new(); partitions],
+        }
+    }
+
+    /// Whether the scenario has faults, and no record has met any.
+    pub(super) fn misses_faults(&self) -> bool {
+        !self.periods.is_empty()
+    }
+
+    /// Handles the start of the fault with this index in `config`.
+    pub(super) fn on_fault(
+        &mut self,
+        now: SimTime,
+        index: usize,
+        scope: &Scope,
+        config: &CheckerConfig,
+    ) {
+        let Some(fault) = config.faults.get(index) else {
+            return;
+        };
+        let end = fault.length.map_or(SimTime::MAX, |length| now + length);
+        let is_of_brokers = matches!(scope, Scope::Brokers(_) | Scope::Links { .. });
+
+        for (partition, periods) in PartitionIndex::enumerate(&mut self.periods) {
+            let replicas = &config.partitions[partition].brokers;
+            let is_bystander = |node: &Node| match node {
+                Node::Broker(id) => !replicas.contains(id) && !fault.controllers.contains(id),
+                _ => false,
+            };
+            if is_of_brokers && !scope.affects_partition(partition, is_bystander) {
+                continue;
+            }
+
+            match periods.last_mut() {
+                Some(last) if now <= last.end => last.end = last.end.max(end),
+                _ => periods.push(now..end),
+            }
+        }
+    }
+
+    /// Handles a record of `partition` whose wait has ended.
+    #[inline]
+    pub(super) fn on_wait(&mut self, partition: PartitionIndex, wait: Range<SimTime>) {
+        let Some(periods) = self.periods.get(partition.index()) else {
+            return;
+        };
+        let latest = periods.iter().rfind(|period| period.start <= wait.end);
+        if latest.is_some_and(|period| wait.start < period.end) {
+            self.periods = Vec::new();
+        }
+    }
+}
