@@ -86,7 +86,7 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
             format!("the leader of {} changed {}", name(it), late(at))
         }
         CutShort::IsrShrank(it, at) => format!("the ISR of {} shrank {}", name(it), late(at)),
-        CutShort::Fault(fault, at) => format!("the fault \"{fault}\" was to end {}", late(at)),
+        CutShort::Fault(fault, at) => format!("the fault \"{fault}\" ends {}", late(at)),
         CutShort::Operation(fault) => format!("the steps of \"{fault}\" did not finish"),
         CutShort::Reassignment(it) => format!("the reassignment of {} did not finish", name(it)),
         CutShort::Outage(it) => format!("an outage of {} did not end", name(it)),

@@ -5,6 +5,9 @@ use serde_json::Value;
 use crate::cases::case;
 use crate::common::{Got, Lab, total, unwrapped};
 
+/// A harmless fault that the first burst meets, so that only a missed period can leave a limit untested.
+const MET_FAULT: &str = "{ name = 'met', kind = 'pause', broker = 1, at = '1s', for = '100ms' }";
+
 fn text(name: &str) -> String {
     std::fs::read_to_string(case(name)).unwrap()
 }
@@ -155,7 +158,9 @@ fn limits_are_not_tested_without_valid_records() {
 #[test]
 fn limits_below_a_period_that_the_load_missed_are_not_tested() {
     for (limit, code, status) in [("10s", 3, "not-tested"), ("90s", 0, "held")] {
-        let scenario = text("missed-by-load").replace("<= 10s", &format!("<= {limit}"))
+        let scenario = text("missed-by-load")
+            .replace("fault = [", &format!("fault = [{MET_FAULT}, "))
+            .replace("<= 10s", &format!("<= {limit}"))
             + &format!(
                 "invariant = [{{ name = 'i', condition = 'writable', within = '{limit}' }}]"
             );
@@ -224,15 +229,18 @@ fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
     }
     replay(&text("missed-latency"), "")
         .code(3)
-        .out_has("no record was sent to it");
+        .out_has("no record met a fault");
 }
 
 #[test]
-fn a_missed_period_counts_for_the_percentiles_that_it_would_reach() {
-    // The leader is down for 60 s of 150 s, so 40 % of an even load would wait, 12 s in the mean.
-    for (statistic, code) in [("p50", 0), ("p90", 3), ("p99", 3), ("mean", 3)] {
-        let scenario = text("missed-latency").replace("_max_", &format!("_{statistic}_"));
-        replay(&scenario, "").code(code);
+fn no_limit_on_waits_holds_if_no_record_meets_the_fault() {
+    for metric in [
+        "produce_latency_p50_ms",
+        "produce_latency_mean_ms",
+        "produce_wait_ms_max",
+    ] {
+        let scenario = text("missed-latency").replace("produce_latency_max_ms", metric);
+        replay(&scenario, "").code(3);
     }
 }
 
@@ -251,7 +259,7 @@ fn bursts_that_miss_a_silent_follower_or_a_cut_test_only_a_longer_limit() {
                 topic = [{{ name = 't', replicas = [1, 2, 3] }}, {{ name = 'u', replicas = [3] }}]\n\
                 producer = [{{ name = 'other', topic = 'u', rate = '5/s' }},\
                 {{ name = 'p', topic = 't', arrivals = {{ kind = 'on-off', on = '5s', off = '55s', rate = '20/s' }} }}]\n\
-                fault = [{{ name = 'f', at = '10s', {fault} }}]\n\
+                fault = [{{ name = 'f', at = '10s', {fault} }}, {MET_FAULT}]\n\
                 expect = [{{ that = 'limit', holds = 'unavailable_ms_max <= {limit}' }}]"
             );
             replay(&scenario, "").code(code);

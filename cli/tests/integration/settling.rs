@@ -96,7 +96,14 @@ fn a_shutdown_that_has_begun_is_awaited() {
 
 #[test]
 fn the_locks_of_a_share_group_have_time_to_expire() {
-    run("replay forgotten-record.toml --strict").code(0);
+    // Two of ten records are forgotten. They are archived only after five locks have expired.
+    assert_eq!(
+        metric("replay forgotten-record.toml", "share_records_unprocessed"),
+        2.0
+    );
+    run("replay forgotten-record.toml --strict")
+        .code(3)
+        .out_has("was still falling behind");
 }
 
 #[test]
@@ -128,7 +135,7 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
             "dead-follower-gauge",
             "under_replicated_clock_ms was still rising",
         ),
-        ("pause-at-end", "leaderless_ms_max was still rising"),
+        ("pause-at-end", "the fault \"f\" ends at 65.000 s"),
         ("fenced-after-load", "brokers_fenced was still rising"),
         ("late-until-end", "an outage of t-0 did not end"),
         ("slow-consumer", "consumer c was still falling behind"),
@@ -142,7 +149,7 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
 
 #[test]
 fn a_gauge_that_stops_rising_below_its_limit_passes() {
-    run("replay pause-at-end.toml --strict --set fault.f.for=1900ms").code(0);
+    run("replay pause-at-end.toml --strict --set fault.f.for=1900ms --duration 61s").code(0);
     for file in ["dead-idle-replica", "consumer-catches-up", "ends-in-burst"] {
         run(&format!("replay {file}.toml --strict")).code(0);
     }
@@ -174,20 +181,25 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
     let unreplicated = "--set producer.app.acks=1 --set link.follower.latency=200ms --duration 15s";
     let longer = "--set min.insync.replicas=3 --duration 121s";
     for (condition, options, code) in [
-        // The broker returns while the run settles.
-        ("records_failed == 0", blocked, 0),
+        // The broker returns only while the run settles.
+        ("records_failed == 0", blocked, 3),
+        (
+            "records_failed == 0",
+            &format!("{blocked} --set open.ended=true"),
+            0,
+        ),
         (
             "records_failed == 0",
             &format!("{blocked} --set producer.app.delivery.timeout.ms=31s"),
             1,
         ),
-        ("records_lost == 0", blocked, 0),
+        ("records_lost == 0", blocked, 3),
         ("records_lost == 0", unreplicated, 1),
         ("under_min_isr_ms == 0", "--duration 12s", 3),
         ("isr_shrinks <= 3", "--duration 12s", 3),
         ("isr_stayed_out == 0", "--duration 12s", 3),
         ("brokers_fenced <= 1", "--duration 12s", 3),
-        ("at_min_isr_ms <= 100s", "--duration 30s", 0),
+        ("at_min_isr_ms <= 100s", "--duration 30s", 3),
         (
             "produce_wait_ms_max >= 1ms && produce_wait_ms_max <= 30s",
             blocked,

@@ -118,7 +118,7 @@ fn a_silent_mirror_is_a_warning_and_its_formulas_stay_in_the_table() {
     let document = replay("1h", &format!("{MIRROR}'poll.interval' = '1h'"));
     let parts = [
         "backlog of 200",
-        "mirror copy jobs-0 200 200 10 0 no progress since",
+        "mirror copy jobs-0 200 200 10.1 0 no progress since",
         "corrected-14112 end_offset - lro - 1 no value not tested not tested",
     ];
     assert_reads(&document, Mark::Warning, &parts);

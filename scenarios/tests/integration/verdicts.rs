@@ -197,7 +197,7 @@ fn the_values_decide_with_every_operator() {
 }
 
 #[test]
-fn a_missing_value_is_not_tested_and_a_missing_event_is_late() {
+fn a_missing_value_is_not_tested_and_a_missing_event_has_a_lower_bound() {
     assert_statuses(
         &checked(),
         &[
@@ -215,9 +215,10 @@ fn a_missing_value_is_not_tested_and_a_missing_event_is_late() {
             ("isr_shrink_first_ms > 60s", Held),
             ("!(isr_shrink_first_ms <= 20s)", Held),
             ("isr_shrink_first_ms > 61s", NotTested),
-            ("isr_shrink_first_ms <= 1h", Violated),
+            ("isr_shrink_first_ms <= 60s", Violated),
+            ("isr_shrink_first_ms <= 1h", NotTested),
             ("isr_shrink_first_ms == recovery_ms", NotTested),
-            ("consumer_caught_up_ms <= 1h", Violated),
+            ("consumer_caught_up_ms <= 1h", NotTested),
         ],
     );
 }
@@ -351,7 +352,7 @@ fn another_duration_excuses_no_value() {
         (90, "isr_shrinks <= 2", Violated),
         (90, "isr_shrinks >= 4", Violated),
         (90, "isr_shrinks == 0", Violated),
-        (30, "isr_shrink_first_ms == 40s", Violated),
+        (30, "isr_shrink_first_ms == 40s", NotTested),
         (30, "isr_shrink_first_ms == 20s", Violated),
         (60, "isr_shrink_first_ms == 20s", Violated),
     ] {

@@ -54,6 +54,8 @@ pub struct Backlog {
     busy: Option<(SimTime, SimTime)>,
     /// When `finished` last changed, or the backlog last was empty.
     moved_at: SimTime,
+    /// The position of the oldest unprocessed record.
+    oldest: Offset,
     /// The samples whose records still wait, oldest first: each time, and the position after its newest record.
     arrivals: VecDeque<(SimTime, Offset)>,
     growth: Growth,
@@ -124,6 +126,12 @@ impl Backlog {
 
     /// Adds a sample. `positions` reaches from the oldest unprocessed record to the end of the newest.
     fn add(&mut self, at: SimTime, records: i64, finished: u64, positions: Range<Offset>) {
+        // The records that an offset reset puts back begin to wait now. That does not excuse a reader that was behind.
+        if positions.start < self.oldest && !self.growth.is_behind() {
+            self.arrivals.clear();
+        }
+        self.oldest = positions.start;
+
         // Without new records the end stays, or falls if some are deleted. The others keep their time.
         let mut arrived_at = at;
         while let Some((earlier, _)) = self.arrivals.pop_back_if(|(_, end)| *end >= positions.end) {
