@@ -1,10 +1,11 @@
 //! Options that several commands share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use isrlab_reports::document::Document;
 use isrlab_runner::Gate;
+use isrlab_runner::folder::Replace;
 
 /// The format of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -30,6 +31,8 @@ pub(crate) struct OutputOptions {
     /// Write a JUnit report with a test case for each property
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
+    #[command(flatten)]
+    pub overwrite: Overwrite,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     pub format: Format,
@@ -39,6 +42,24 @@ pub(crate) struct OutputOptions {
     /// Print the details too, such as further tables and the properties that were not tested
     #[arg(long, short, conflicts_with = "quiet")]
     pub verbose: bool,
+}
+
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Overwrite {
+    /// Replace other results, and files that isrlab did not write
+    #[arg(long)]
+    pub force: bool,
+}
+
+impl Overwrite {
+    /// Returns the files that may be replaced in the folder `out`, or else in a default folder.
+    pub(crate) fn in_folder(self, out: Option<&Path>) -> Replace {
+        match out {
+            _ if self.force => Replace::AnyFile,
+            Some(_) => Replace::SameResults,
+            None => Replace::AnyResults,
+        }
+    }
 }
 
 #[derive(Clone, Debug, Args)]

@@ -34,9 +34,6 @@ pub(crate) struct RunOptions {
     /// Output folder. Repeating an interrupted command continues it [default: a folder in isrlab-out]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Replace other results in the output folder
-    #[arg(long)]
-    force: bool,
     /// Write no files
     #[arg(long, conflicts_with = "out")]
     no_files: bool,
@@ -92,7 +89,7 @@ impl RunOptions {
         let has_examples = |path: &PathBuf| {
             Manifest::find(path).ok().flatten().is_some_and(|earlier| {
                 let is_same = earlier.plan_sha256 == manifest.plan_sha256 && is_repeatable;
-                !self.force
+                !self.output.overwrite.force
                     && !is_same
                     && earlier.exit_code.is_some()
                     && earlier
@@ -116,7 +113,8 @@ impl RunOptions {
             )));
         }
         paths::check_output(&path)?;
-        Folder::claim(&path, manifest, self.force || self.out.is_none()).map(Some)
+        let replace = self.output.overwrite.in_folder(self.out.as_deref());
+        Folder::claim(&path, manifest, replace).map(Some)
     }
 
     /// Like [`Parts::open`], with a note if an earlier command has finished runs.

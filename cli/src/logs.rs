@@ -9,7 +9,7 @@ use isrlab_runner::folder::{CommandKind, Folder, Manifest};
 use isrlab_runner::{ExitCode, quoted};
 use itertools::Itertools;
 
-use crate::args::Format;
+use crate::args::{Format, Overwrite};
 use crate::output::{self, Error};
 
 #[derive(Debug, Args)]
@@ -21,9 +21,8 @@ pub(crate) struct LogsArgs {
     /// Write the CSV tables and the timeline of a replay, and report.html, to this folder
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Replace other results in the output folder
-    #[arg(long)]
-    force: bool,
+    #[command(flatten)]
+    overwrite: Overwrite,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -46,7 +45,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         let mut folder = Folder::claim(
             folder,
             Manifest::new(CommandKind::Logs, "", command),
-            args.force,
+            args.overwrite.in_folder(Some(folder)),
         )?;
         for (name, content) in document::logs_files(&logs) {
             folder.write(&name, &content)?;

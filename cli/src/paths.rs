@@ -1,12 +1,12 @@
-//! Keeps outputs from replacing inputs, and an earlier JUnit report from outliving a failed command.
+//! Keeps outputs from replacing inputs and other files of the user, and an earlier JUnit report from outliving a failed command.
 
 use std::fs::File;
-use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
 
 use clap::ArgMatches;
 use isrlab_reports::ci::write_junit;
+use isrlab_runner::folder::{OutputKind, is_any_junit};
 use isrlab_runner::{Check, CheckTotal, Fact, RunError};
 use isrlab_scenarios::library;
 
@@ -16,8 +16,9 @@ static INPUTS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 static OUTPUTS: OnceLock<Vec<PathBuf>> = OnceLock::new();
 
 /// Stores the inputs and outputs of the command line, and fails if they overlap.
+/// Also applies [`check_file`] to `--junit` and `--save`.
 ///
-/// `shrink --out` and `--export` may share a folder with inputs, so they call [`check_output`] for each file.
+/// `shrink --out` and `--export` may share a folder with inputs, so they call [`check_file`] for each file.
 pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(), RunError> {
     let outputs: &[&str] = if is_shrink {
         &[]
@@ -46,7 +47,24 @@ pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(
         "files",
         "kafka",
         "classpath",
-    ])))
+    ])))?;
+
+    let force = matches!(matches.try_get_one("force"), Ok(Some(true)));
+    for (id, kind) in [("junit", OutputKind::Junit), ("save", OutputKind::Stamped)] {
+        for path in paths(&[id]) {
+            check_file(&path, kind, force)?;
+        }
+    }
+    Ok(())
+}
+
+/// Fails if `output` is an input. Without `force`, also fails if it is any other file of the user.
+pub(crate) fn check_file(output: &Path, kind: OutputKind, force: bool) -> Result<(), RunError> {
+    check_output(output)?;
+    if !force {
+        kind.check_replaceable(output)?;
+    }
+    Ok(())
 }
 
 /// Protects more inputs, and fails if an output of the command line would replace one.
@@ -93,7 +111,11 @@ pub(crate) fn invalidate_junit() {
         let separate = (pair[0] == "--junit").then(|| Path::new(&pair[1]));
         joined.map(Path::new).or(separate)
     });
-    for path in paths.filter(|path| is_own_junit(path)) {
+
+    // Any other file stays until the end, because it may turn out to be an input.
+    let force = args.iter().any(|arg| arg == "--force");
+    let is_outdated = |path: &&Path| OutputKind::Junit.is_at(path) || (force && is_any_junit(path));
+    for path in paths.filter(is_outdated) {
         let evidence = "isrlab failed or was killed; see its standard error";
         if write_unfinished(path, evidence).is_err() {
             // Emptying the file also works on a full disk and in a read-only folder.
@@ -106,14 +128,4 @@ pub(crate) fn invalidate_junit() {
 pub(crate) fn write_unfinished(path: &Path, evidence: &str) -> Result<(), RunError> {
     let check = Check::not_tested(Fact::CommandFinishes, evidence);
     write_junit(path, "unfinished", &[CheckTotal::new(check, true)])
-}
-
-/// Whether `path` is a regular file with a report by isrlab. A stream is not, even if it is redirected to one.
-fn is_own_junit(path: &Path) -> bool {
-    let streams = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"];
-    let mut head = Vec::new();
-    path.is_file()
-        && !streams.iter().any(|stream| path.starts_with(stream))
-        && File::open(path).is_ok_and(|file| file.take(100).read_to_end(&mut head).is_ok())
-        && String::from_utf8_lossy(&head).contains("?>\n<testsuites name=\"isrlab ")
 }

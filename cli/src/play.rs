@@ -7,15 +7,19 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use isrlab_playground::{Backend, DEFAULT_SCENARIO, Start, WORKER, page, percent_done, respond};
-use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::folder::{AtomicFile, Comment, OutputKind, stamped};
 use isrlab_runner::{Control, ExitCode, Progress, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
+use crate::args::Overwrite;
 use crate::http::{self, Request, StatusCode};
 use crate::output::{self, Error};
+use crate::paths::check_file;
 use crate::scenario::{ScenarioArgs, apply, print_notes};
 
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The page of an exported site.
+const INDEX: &str = "index.html";
 /// The file name of the simulator's WebAssembly build.
 const MODULE: &str = "isrlab_playground.wasm";
 /// The licence notices of its dependencies, which are in the same folder.
@@ -38,6 +42,8 @@ pub(crate) struct PlayArgs {
     /// With --export: the simulator for browsers [default: isrlab_playground.wasm beside this program]
     #[arg(long, value_name = "FILE", requires = "export")]
     module: Option<PathBuf>,
+    #[command(flatten)]
+    overwrite: Overwrite,
 }
 
 pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
@@ -58,7 +64,7 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
     }
     let start = Start::of(&scenario, !input.profile.is_empty())?;
     Ok(match &args.export {
-        Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Wasm, &start)),
+        Some(folder) => export(folder, args, &page(Backend::Wasm, &start)),
         None => serve(args.port, page(Backend::Server, &start)),
     }?)
 }
@@ -150,9 +156,12 @@ impl Runs {
 }
 
 /// Writes a static site that runs the simulator in the browser.
-fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, RunError> {
+fn export(folder: &Path, args: &PlayArgs, page: &str) -> Result<ExitCode, RunError> {
     let program = std::env::current_exe().unwrap_or_default();
-    let path = module.map_or(program.with_file_name(MODULE), Path::to_owned);
+    let path = args
+        .module
+        .clone()
+        .unwrap_or(program.with_file_name(MODULE));
     let module = std::fs::read(&path).map_err(|error| {
         RunError::refused(format!(
             "cannot read the WebAssembly module {}: {error}\nBuild it with\n  rustup target add \
@@ -161,24 +170,39 @@ fn export(folder: &Path, module: Option<&Path>, page: &str) -> Result<ExitCode, 
             path.display()
         ))
     })?;
-    std::fs::create_dir_all(folder).map_err(RunError::io("create folder", folder))?;
-    let mut files: Vec<(&str, &[u8])> = vec![
-        ("isrlab.wasm", &module),
-        ("worker.js", WORKER.as_bytes()),
-        ("index.html", page.as_bytes()),
-    ];
+
+    let page = stamped(page, Comment::Html);
+    let worker = stamped(WORKER, Comment::JavaScript);
+    let texts = [(INDEX, page.as_bytes()), ("worker.js", worker.as_bytes())];
+
+    let mut copies: Vec<(&str, &[u8])> = vec![("isrlab.wasm", &module)];
     let notices_path = path.with_file_name(NOTICES);
     let notices = std::fs::read(&notices_path);
     match &notices {
-        Ok(notices) => files.push((NOTICES, notices)),
+        Ok(notices) => copies.push((NOTICES, notices)),
         Err(_) => output::note(&format!(
             "note: the site lacks licence notices; before you publish it, run \
              `python3 .ci/notices.py {}` in a clone, and export it again",
             notices_path.display()
         )),
     }
-    for (name, content) in files {
-        crate::paths::check_output(&folder.join(name))?;
+
+    // The copies have no stamp. They belong to isrlab if the page beside them does.
+    let force = args.overwrite.force;
+    let is_own_site = OutputKind::Stamped.is_at(&folder.join(INDEX));
+    for (name, _) in &texts {
+        check_file(&folder.join(name), OutputKind::Stamped, force)?;
+    }
+    for (name, _) in &copies {
+        check_file(
+            &folder.join(name),
+            OutputKind::Stamped,
+            force || is_own_site,
+        )?;
+    }
+
+    std::fs::create_dir_all(folder).map_err(RunError::io("create folder", folder))?;
+    for (name, content) in texts.into_iter().chain(copies) {
         AtomicFile::write(&folder.join(name), content)?;
     }
     let text = format!(

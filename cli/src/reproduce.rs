@@ -61,9 +61,6 @@ pub(crate) struct ReproduceArgs {
     /// Output folder [default: one in isrlab-out]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Replace other results in the output folder
-    #[arg(long)]
-    force: bool,
     #[command(flatten)]
     output: OutputOptions,
 }
@@ -109,7 +106,8 @@ impl ReproduceArgs {
         let path = self.out.clone().unwrap_or(default.into());
         paths::check_output(&path)?;
         let manifest = Manifest::of(plan, self.command(plan));
-        let mut folder = Folder::claim(&path, manifest, self.force || self.out.is_none())?;
+        let replace = self.output.overwrite.in_folder(self.out.as_deref());
+        let mut folder = Folder::claim(&path, manifest, replace)?;
         let text = plan.scenario.merged_text()?;
         folder.write("scenario.toml", text.as_bytes())?;
         Ok(folder)

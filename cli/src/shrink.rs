@@ -6,12 +6,13 @@ use std::path::PathBuf;
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
 use isrlab_reports::story::{ShrunkFiles, write_shrunk};
+use isrlab_runner::folder::OutputKind;
 use isrlab_runner::shrink::{self, checks};
 use isrlab_runner::{CheckKind, ExitCode, Finding, RunError, Status};
 use isrlab_scenarios::{ByDefault, Scenario};
 use isrlab_sim::protocol::Profile;
 
-use crate::args::Format;
+use crate::args::{Format, Overwrite};
 use crate::output::{self, Error};
 use crate::progress::with_progress;
 use crate::scenario::{ScenarioArgs, default_folder, print_notes};
@@ -34,6 +35,8 @@ pub(crate) struct ShrinkArgs {
     /// A file that ends in .toml, or a folder [default: isrlab-out/SCENARIO-shrunk.toml]
     #[arg(long, value_name = "FILE-or-DIR")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    overwrite: Overwrite,
     /// Write a regression test: the scenario expects its violations, so its replay exits with 0. This does
     /// not work for a failed expectation
     #[arg(long)]
@@ -71,7 +74,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     Ok(output::result(&args.format.render(&document), code))
 }
 
-/// Returns the path of the shrunk scenario. Neither it nor its page may be the input.
+/// Returns the path of the shrunk scenario. Neither it nor its page may replace a file of the user.
 fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunError> {
     let mut default = default_folder(scenario).into_os_string();
     default.push("-shrunk.toml");
@@ -87,8 +90,9 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
         Some(folder) => folder.join(default.file_name().unwrap_or_default()),
         None => default,
     };
-    crate::paths::check_output(&path)?;
-    crate::paths::check_output(&ShrunkFiles::page_of(&path))?;
+    for file in [&path, &ShrunkFiles::page_of(&path)] {
+        crate::paths::check_file(file, OutputKind::Stamped, args.overwrite.force)?;
+    }
     Ok(path)
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use isrlab_reports::trace::{Diagram, Filter, Line, Tracer};
-use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::folder::{AtomicFile, OutputKind};
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{ExitCode, RunError, simulate};
 use isrlab_scenarios::ByDefault;
@@ -14,9 +14,10 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
-use crate::interrupt;
+use crate::args::Overwrite;
 use crate::output::{self, Error};
 use crate::scenario::{ScenarioArgs, print_notes};
+use crate::{interrupt, paths};
 
 /// The most accepted names that an error lists.
 const NAMES_MAX: usize = 12;
@@ -59,6 +60,15 @@ pub(crate) struct TraceArgs {
     /// Output file; - for standard output [default: -]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    overwrite: Overwrite,
+}
+
+impl TraceArgs {
+    /// Returns `None` for standard output.
+    fn file(&self) -> Option<&Path> {
+        self.out.as_deref().filter(|path| *path != Path::new("-"))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -78,6 +88,10 @@ Exit codes:
 
 pub(crate) fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
     let scenario = args.input.load(ByDefault::First)?;
+    if let Some(file) = args.file() {
+        paths::check_file(file, OutputKind::Trace, args.overwrite.force)?;
+    }
+
     print_notes(&scenario, &[]);
     let profile = &scenario.selected()[0];
     let offered = if args.input.profile.is_empty() && args.input.rule.is_empty() {
@@ -266,7 +280,7 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
         .spec
         .duration
         .min(to - SimTime::ZERO + SimDuration::from_nanos(1));
-    let path = args.out.as_deref().filter(|path| *path != Path::new("-"));
+    let path = args.file();
     let mut file = path.map(AtomicFile::create).transpose()?;
     let out: &mut dyn Write = match &mut file {
         Some(file) => file,

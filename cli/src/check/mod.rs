@@ -19,7 +19,9 @@ use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
 };
 use isrlab_reports::document::play_command;
-use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE};
+use isrlab_runner::folder::{
+    AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
+};
 use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, RunError, Status, quoted};
 use serde_json::json;
 
@@ -67,10 +69,11 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
         let manifest = Manifest::new(CommandKind::Check, name, command_line());
-        // A check has no --force, so it replaces the check of any model.
-        let is_same_kind =
-            matches!(Manifest::find(folder), Ok(Some(it)) if it.kind == manifest.kind);
-        Folder::claim_or_advise(folder, manifest, is_same_kind, "remove them")
+        Folder::claim(
+            folder,
+            manifest,
+            common.output.overwrite.in_folder(Some(folder)),
+        )
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
     let mut checks = Vec::new();
@@ -218,7 +221,7 @@ fn save(results: &Results, file: &Path) -> Result<PathBuf, RunError> {
             RunError::refused("--save: there is no counterexample to the selected properties")
         })?
         .map_err(|error| RunError::refused(format!("--save: {error}")))?;
-    AtomicFile::write(file, scenario.as_bytes())?;
+    AtomicFile::write(file, stamped(&scenario, Comment::Toml).as_bytes())?;
     Ok(file.to_owned())
 }
 
@@ -270,7 +273,7 @@ fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> St
     while let Some(arg) = args.next() {
         if WITH_VALUE.contains(&arg.as_str()) {
             args.next();
-        } else if !matches!(arg.as_str(), "--quiet" | "-q")
+        } else if !matches!(arg.as_str(), "--quiet" | "-q" | "--force")
             && !arg
                 .split_once('=')
                 .is_some_and(|(option, _)| WITH_VALUE.contains(&option))

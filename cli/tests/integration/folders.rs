@@ -68,7 +68,7 @@ fn a_bad_manifest_does_not_lead_elsewhere() {
     lab.write("precious", "x");
     let manifest = lab
         .read("out/manifest.json")
-        .replace("\"summary.csv\"", "\"../precious\"");
+        .replace("\"summary.csv\"", "\"summary.csv\", \"../precious\"");
     lab.write("out/manifest.json", manifest);
     lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     assert_eq!(lab.read("precious"), "x");
@@ -187,12 +187,11 @@ fn a_junit_report_that_cannot_be_written_says_so_and_nothing_of_tables() {
 }
 
 #[test]
-fn a_check_does_not_advise_an_option_that_it_lacks() {
+fn a_check_replaces_other_results_by_force() {
     let lab = lab();
     run_in(&lab, "replay gate.toml --duration 1s --out o");
-    let got = lab
-        .run_line("isrlab check isr --out o")
-        .code(2)
-        .err_has("remove them");
-    assert!(!got.err.contains("--force"), "{}", got.shown());
+    let check = "isrlab check timestamps --max-clock 1 --out o";
+    lab.run_line(check).code(2).err_has("--force");
+    lab.run_line(&format!("{check} --force"));
+    assert_eq!(lab.json("o/manifest.json")["kind"], "check");
 }

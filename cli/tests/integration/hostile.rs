@@ -45,8 +45,8 @@ fn counterexamples_and_shrunk_scenarios_replace_links() {
     for file in files {
         symlink(lab.path("precious"), lab.path(file)).unwrap();
     }
-    lab.run_line("isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --save lost.toml").code(1);
-    lab.run_line("isrlab shrink kip-966-last-replica --out small.toml")
+    lab.run_line("isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --save lost.toml --force").code(1);
+    lab.run_line("isrlab shrink kip-966-last-replica --out small.toml --force")
         .code(0);
     assert_eq!(lab.read("precious"), "mine");
     for file in files {
@@ -95,6 +95,8 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
         let path = lab.path(file);
         let _ = std::fs::remove_file(&path);
         symlink(lab.path("precious"), &path).unwrap();
+        lab.run_line(command).code(2);
+        let command = &format!("{command} --force");
         lab.run_line(command).code(0);
         assert_eq!(lab.read("precious"), "mine", "{command}");
         assert!(path.is_file() && !path.is_symlink(), "{command}");

@@ -141,7 +141,14 @@ fn damaged_parts_are_done_again() {
     lab.write("out/parts/1.json", &part);
     lab.write("out/parts/2.json", &part[..part.len() / 2]);
     lab.write("out/parts/3.json", "");
+
+    // isrlab lists each file before it writes it.
+    let mut manifest = lab.json("out/manifest.json");
+    let files = manifest["files"].as_array_mut().unwrap();
+    files.push("summary.csv".into());
+    lab.write("out/manifest.json", manifest.to_string());
     lab.write("out/summary.csv", "scenario,pro");
+
     assert_continues(&lab, REPLAY, saved_parts(&lab) - 3, &uninterrupted(REPLAY));
 }
 

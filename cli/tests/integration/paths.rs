@@ -1,6 +1,141 @@
-//! No output replaces an input, and no passing JUnit report outlives a failed command.
+//! No output replaces a file of the user, and no passing JUnit report outlives a failed command.
+
+use std::process::Stdio;
+use std::time::{Duration, Instant};
 
 use crate::common::{Lab, SMALL};
+
+const PYTEST_REPORT: &str =
+    "<?xml version=\"1.0\"?>\n<testsuites name=\"pytest tests\"></testsuites>\n";
+const SAVE: &str =
+    "check isr --profile pre-4485 --followers 1 --property stays-in-isr --save x.toml";
+const SHRINK: &str = "shrink kip-966-last-replica --out x.toml";
+const EXPORT: &str = "play --export . --module s.toml";
+
+#[test]
+fn only_force_replaces_a_file_that_isrlab_did_not_write() {
+    for (command, file, code) in [
+        ("replay s.toml --junit x", "x", 0),
+        ("check timestamps --max-clock 1 --junit x", "x", 0),
+        ("trace s.toml --out x", "x", 0),
+        ("trace s.toml --format jsonl --out x", "x", 0),
+        (SAVE, "x.toml", 1),
+        (SHRINK, "x.toml", 0),
+        (SHRINK, "x.story.md", 0),
+        (EXPORT, "index.html", 0),
+        (EXPORT, "worker.js", 0),
+        (EXPORT, "isrlab.wasm", 0),
+    ] {
+        let lab = Lab::new();
+        lab.write("s.toml", SMALL);
+        lab.write(file, PYTEST_REPORT);
+        let line = format!("isrlab {command}");
+
+        let refused = lab.run_line(&line).code(2).out_is("");
+        refused
+            .err_has(&format!("{file} exists"))
+            .err_has("--force");
+        assert_eq!(lab.read(file), PYTEST_REPORT, "{line}");
+        assert_eq!(lab.names(".").len(), 2, "{line}");
+
+        lab.run_line(&format!("{line} --force")).code(code);
+        assert_ne!(lab.read(file), PYTEST_REPORT, "{line}");
+
+        // The file now belongs to isrlab.
+        lab.run_line(&line).code(code);
+    }
+}
+
+#[test]
+fn a_report_replaces_no_scenario_even_if_isrlab_wrote_it() {
+    for writer in ["init x.toml", SAVE] {
+        let lab = Lab::new();
+        lab.run_line(&format!("isrlab {writer}"));
+        let scenario = lab.read("x.toml");
+
+        for command in [
+            "fuzz --seeds 2 --strict",
+            "sweep healthy",
+            "reproduce healthy --kafka none",
+        ] {
+            let got = lab.run_line(&format!("isrlab {command} --junit x.toml"));
+            got.code(2).err_has("is not a JUnit report");
+            assert_eq!(lab.read("x.toml"), scenario);
+        }
+    }
+}
+
+#[test]
+fn an_edited_scenario_belongs_to_the_user() {
+    let lab = Lab::new();
+    lab.run_line(&format!("isrlab {SAVE}")).code(1);
+    let saved = lab.read("x.toml");
+
+    for edited in [format!("# Mine\n{saved}"), format!("{saved}# Mine\n")] {
+        lab.write("x.toml", &edited);
+        for command in [SAVE, SHRINK] {
+            lab.run_line(&format!("isrlab {command}"))
+                .code(2)
+                .err_has("was edited");
+            assert_eq!(lab.read("x.toml"), edited);
+        }
+    }
+}
+
+#[test]
+fn an_empty_file_needs_no_force() {
+    let lab = Lab::new();
+    lab.write("s.toml", SMALL);
+    lab.write("j.xml", "");
+    lab.run_line("isrlab replay s.toml --no-files --junit j.xml")
+        .code(0);
+}
+
+#[test]
+fn a_new_result_keeps_a_file_that_the_user_added_to_the_folder() {
+    let lab = Lab::new();
+    lab.write("s.toml", SMALL);
+    lab.run_line("isrlab check timestamps --max-clock 1 --out isrlab-out/s");
+    let file = "isrlab-out/s/summary.csv";
+    lab.write(file, "mine");
+
+    // A refusal must not list the file as a result, or the second run would remove it.
+    for _ in 0..2 {
+        lab.run_line("isrlab replay s.toml")
+            .code(2)
+            .err_has("summary.csv exists");
+        assert_eq!(lab.read(file), "mine");
+    }
+
+    lab.run_line("isrlab replay s.toml --force").code(0);
+    assert_ne!(lab.read(file), "mine");
+}
+
+#[test]
+fn a_killed_command_leaves_no_older_junit_report() {
+    let lab = Lab::new();
+    lab.write("s.toml", SMALL);
+    lab.write("pytest.xml", PYTEST_REPORT);
+    lab.run_line("isrlab replay s.toml --no-files --junit own.xml")
+        .code(0);
+
+    for (name, options) in [("own", &[][..]), ("pytest", &["--force"])] {
+        let report = format!("{name}.xml");
+        let mut sweep = lab.command(&["sweep", "s.toml", "--seeds", "100000", "--out", name]);
+        sweep.args(["--junit", &report]).args(options);
+        let mut child = sweep.stderr(Stdio::null()).spawn().unwrap();
+
+        let deadline = Instant::now() + Duration::from_secs(30);
+        while !lab.path(name).exists() && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        child.kill().unwrap();
+        child.wait().unwrap();
+
+        assert!(lab.path(name).exists(), "the sweep never started");
+        assert!(lab.read(&report).contains("failed or was killed"), "{name}");
+    }
+}
 
 #[cfg(unix)]
 #[test]
@@ -17,7 +152,7 @@ fn no_output_replaces_an_input() {
         "check isr --rule s.toml --save s.toml",
         "logs s.toml --out .",
     ] {
-        let got = lab.run_line(&format!("isrlab {line}"));
+        let got = lab.run_line(&format!("isrlab {line} --force"));
         got.code(2).err_has("would replace the input");
         assert_eq!(lab.read("s.toml"), SMALL);
     }
@@ -32,7 +167,8 @@ fn a_recorded_file_is_an_input() {
         "[[producer]]\nname = 'recorded'\narrivals = { kind = 'recorded', file = 'a.csv' }";
     lab.write("s.toml", format!("{SMALL}\n{producer}"));
     lab.write("a.csv", "time_ms\n1\n");
-    let got = lab.run_line("isrlab replay s.toml --junit a.csv");
+    let got = lab.run_line("isrlab replay s.toml --junit a.csv --force");
+    assert_eq!(lab.read("a.csv"), "time_ms\n1\n");
     got.code(2).err_has("would replace the input");
 }
 

@@ -3,7 +3,7 @@
 use std::path::{Component, Path, PathBuf};
 
 use isrlab_runner::RunError;
-use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::folder::{AtomicFile, Comment, stamped};
 use isrlab_runner::shrink::Shrunk;
 use isrlab_scenarios::{Scenario, markdown};
 
@@ -17,7 +17,7 @@ pub struct ShrunkFiles {
     /// Markdown with the story, the sequence diagram and the scenario.
     pub(crate) page: PathBuf,
     pub(crate) story: Story,
-    /// The content of `scenario`.
+    /// The content of `scenario`, without its stamp.
     pub(crate) toml: String,
 }
 
@@ -58,8 +58,8 @@ pub fn write_shrunk(
         story,
         toml: file.to_toml()?,
     };
-    write(&files.scenario, &files.toml)?;
-    write(&files.page, &page)?;
+    write(&files.scenario, &stamped(&files.toml, Comment::Toml))?;
+    write(&files.page, &stamped(&page, Comment::Html))?;
     copy_recordings(&shrunk.scenario, path)?;
     Ok(files)
 }

@@ -8,7 +8,7 @@ use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{EventFiles, Identity, RunTables, write_checks, write_map};
-use isrlab_runner::folder::{CommandKind, Folder, Manifest};
+use isrlab_runner::folder::{CommandKind, Folder, Manifest, Replace};
 use isrlab_runner::{
     Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
 };
@@ -146,8 +146,12 @@ fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
 
 fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Sync)) -> Report {
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
-    let mut folder =
-        Folder::claim(lab.path(), Manifest::of(plan, plan.replay_command()), false).unwrap();
+    let mut folder = Folder::claim(
+        lab.path(),
+        Manifest::of(plan, plan.replay_command()),
+        Replace::SameResults,
+    )
+    .unwrap();
     let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
     let is_replay = plan.kind == CommandKind::Replay;
     let identity = if is_replay {

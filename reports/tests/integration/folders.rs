@@ -3,14 +3,14 @@
 use std::fs;
 use std::path::Path;
 
-use isrlab_runner::folder::{Folder, Manifest};
+use isrlab_runner::folder::{Folder, Manifest, Replace};
 use isrlab_runner::{ExitCode, RunError};
 
 use crate::common::{assert_has, plan};
 
 fn claim(path: &Path) -> Result<Folder, RunError> {
     let manifest = Manifest::of(&plan(&["pre-4485"], 1), String::new());
-    Folder::claim(path, manifest, true)
+    Folder::claim(path, manifest, Replace::AnyResults)
 }
 
 #[test]
@@ -42,8 +42,8 @@ fn only_the_files_of_an_earlier_result_are_removed() {
     );
     let mut earlier = claim(lab.path()).unwrap();
     let files = ["old.csv", ".isrlab-killed", "notes.txt"].map(|name| earlier.file(name));
-    files.iter().for_each(|file| fs::write(file, "x").unwrap());
     earlier.add("old.csv").unwrap();
+    files.iter().for_each(|file| fs::write(file, "x").unwrap());
     // Anyone can edit a manifest.
     earlier.add(outside.path().to_str().unwrap()).unwrap();
     drop(earlier);

@@ -77,7 +77,7 @@ impl AtomicFile {
 }
 
 /// Whether `folder` holds the system's devices, or the open files of a process.
-fn holds_streams(folder: &Path) -> bool {
+pub(super) fn holds_streams(folder: &Path) -> bool {
     fs::canonicalize(folder).is_ok_and(|folder| {
         folder == Path::new("/dev") || folder == Path::new("/dev/fd") || folder.starts_with("/proc")
     })

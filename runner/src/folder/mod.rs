@@ -1,12 +1,14 @@
 //! The output folder of a command: its lock, its manifest and its files.
 
 mod atomic_file;
+mod ownership;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
+pub use ownership::{Comment, OutputKind, is_any_junit, stamped};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -47,7 +49,7 @@ pub enum CommandKind {
 pub struct Manifest {
     made_by: String,
     version: String,
-    /// [`Folder::claim`] replaces results of another kind only with `force`.
+    /// [`Folder::claim`] keeps results of another kind with [`Replace::SameResults`].
     pub kind: CommandKind,
     /// The scenario or the model.
     name: String,
@@ -95,12 +97,24 @@ impl Manifest {
     }
 }
 
+/// The files that a command may replace in its folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replace {
+    /// The results of the same command and scenario.
+    SameResults,
+    /// Any results by isrlab.
+    AnyResults,
+    /// Any results, and files of the user that have the name of a new result.
+    AnyFile,
+}
+
 /// A folder that this process alone writes to.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
     /// It is saved whenever a file is added, and at the end.
     pub manifest: Manifest,
+    replace: Replace,
     /// The folder's own handle, which holds the lock. `None` if the system cannot open a folder.
     _lock: Option<File>,
 }
@@ -109,22 +123,9 @@ impl Folder {
     /// Creates the folder, or removes the files of an earlier result. Other files stay, and so do the parts of the same plan.
     ///
     /// # Errors
-    /// If the folder is in use, or has files but no manifest. Without `force`, also if it holds the results of another
+    /// If the folder is in use, or has files but no manifest. With [`Replace::SameResults`], also if it holds the results of another
     /// command or scenario, or the finished runs of another, unfinished plan.
-    pub fn claim(path: &Path, manifest: Manifest, force: bool) -> Result<Self, RunError> {
-        Folder::claim_or_advise(path, manifest, force, "replace them with --force")
-    }
-
-    /// Like [`claim`](Self::claim), for a command without `--force`.
-    ///
-    /// # Errors
-    /// The same. `advice` says what to do about other results.
-    pub fn claim_or_advise(
-        path: &Path,
-        manifest: Manifest,
-        force: bool,
-        advice: &str,
-    ) -> Result<Self, RunError> {
+    pub fn claim(path: &Path, manifest: Manifest, replace: Replace) -> Result<Self, RunError> {
         let refuse = |problem: &str| {
             Err(RunError::refused(format!(
                 "{} {problem}, or choose another folder with --out",
@@ -144,6 +145,7 @@ impl Folder {
         let folder = Folder {
             path: path.to_owned(),
             manifest,
+            replace,
             _lock: lock,
         };
         let entries = fs::read_dir(path).map_err(RunError::io("list", path))?;
@@ -162,7 +164,7 @@ impl Folder {
             let is_same_plan = earlier.plan_sha256 == new.plan_sha256;
             let has_runs =
                 fs::read_dir(folder.file(PARTS)).is_ok_and(|mut parts| parts.next().is_some());
-            if !force
+            if replace == Replace::SameResults
                 && ((earlier.kind, &earlier.name) != (new.kind, &new.name)
                     || (has_runs && !is_same_plan))
             {
@@ -172,7 +174,7 @@ impl Folder {
                     "results"
                 };
                 return refuse(&format!(
-                    "holds the {what} of `{}`; nothing was changed: {advice}",
+                    "holds the {what} of `{}`; nothing was changed: replace them with --force",
                     earlier.command
                 ));
             }
@@ -224,8 +226,14 @@ impl Folder {
     /// Lists a file in the manifest, and returns its path.
     ///
     /// # Errors
-    /// If the manifest cannot be written.
+    /// If the manifest cannot be written. Without [`Replace::AnyFile`], also if the user has a file of that name.
     pub fn add(&mut self, name: &str) -> Result<PathBuf, RunError> {
+        // `claim` has removed the earlier results, so any other file came from elsewhere.
+        let is_listed = self.manifest.files.iter().any(|listed| listed == name);
+        if !is_listed && self.replace != Replace::AnyFile {
+            OutputKind::Stamped.check_replaceable(&self.file(name))?;
+        }
+
         self.manifest.files.retain(|other| other != name);
         self.manifest.files.push(name.to_owned());
         self.write_manifest().map(|()| self.file(name))
@@ -234,7 +242,7 @@ impl Folder {
     /// Lists a file, and writes it atomically.
     ///
     /// # Errors
-    /// If the file or the manifest cannot be written.
+    /// As for [`add`](Self::add), or if the file cannot be written.
     pub fn write(&mut self, name: &str, content: &[u8]) -> Result<(), RunError> {
         AtomicFile::write(&self.add(name)?, content)
     }
@@ -347,7 +355,7 @@ mod tests {
         Folder::claim(
             path,
             Manifest::new(CommandKind::Logs, "", String::new()),
-            false,
+            Replace::SameResults,
         )
     }
 

@@ -71,11 +71,12 @@ fn an_existing_file_is_replaced_atomically() {
             "1s",
             "--out",
             "trace.txt",
+            "--force",
         ],
         "error: no event matches",
     );
     assert_eq!(lab.read("trace.txt"), "before");
-    lab.run(&with(&["--out", "trace.txt"])).code(0);
+    lab.run(&with(&["--out", "trace.txt", "--force"])).code(0);
     assert!(
         lab.read("trace.txt")
             .starts_with("kafka-4485-stall under pre-4485")
