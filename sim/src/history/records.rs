@@ -343,7 +343,9 @@ impl HistoryChecker {
                 batching,
             };
             first += u64::from(offer.records);
-            if !needs_commit {
+            if fate == Fate::Dropped {
+                self.waits.fail(part, now);
+            } else if !needs_commit {
                 self.waits.resolve(part, fate, now);
             } else if let Some(copies) = &copies {
                 let replicas = &self.partitions[partition].replicas;

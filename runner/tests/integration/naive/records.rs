@@ -18,6 +18,15 @@ type RecordId = (u32, PartitionIndex, u64);
 /// Partition, term and offset.
 type Position = (PartitionIndex, TermId, Offset);
 
+/// How the wait of a valid record ends.
+#[derive(Clone, Copy, PartialEq)]
+enum Ending {
+    /// The record is done, or still waits at the end of the run.
+    Kept,
+    Failed,
+    Lost,
+}
+
 #[derive(Default)]
 pub(crate) struct NaiveChecker {
     /// By producer.
@@ -266,7 +275,7 @@ impl NaiveChecker {
                         .get(&id)
                         .into_iter()
                         .flatten()
-                        .map(|&(from, until)| (from, until, true)),
+                        .map(|&(from, until)| (from, until, Ending::Failed)),
                 );
                 let Some(&from) = times.get(number).filter(|_| !self.invalid.contains(&id)) else {
                     continue;
@@ -277,12 +286,14 @@ impl NaiveChecker {
                         self.lost.get(&id),
                         self.committed.get(&id),
                     ) {
-                        (Some(&at), ..) if self.failed.contains(&id) => (from, at, true),
-                        (_, Some(&at), _) => (from, at, true),
-                        (Some(&one), _, Some(&other)) => (from, one.max(other), false),
+                        (Some(&at), ..) if self.failed.contains(&id) => (from, at, Ending::Failed),
+                        (_, Some(&at), _) => (from, at, Ending::Lost),
+                        (Some(&one), _, Some(&other)) => (from, one.max(other), Ending::Kept),
                         // A record with acks=0 never reached a broker.
-                        (Some(_), ..) if !self.copies.contains_key(&id) => (from, end, true),
-                        _ => (from, end, false),
+                        (Some(_), ..) if !self.copies.contains_key(&id) => {
+                            (from, end, Ending::Lost)
+                        }
+                        _ => (from, end, Ending::Kept),
                     },
                 );
             }
@@ -291,13 +302,28 @@ impl NaiveChecker {
                     .get(key)
                     .into_iter()
                     .flatten()
-                    .map(|&from| (from, end, false)),
+                    .map(|&from| (from, end, Ending::Kept)),
             );
+
+            let is_dropped = |record: &(_, _, Ending)| record.2 != Ending::Kept;
             let mut next = end;
-            for series in records.chunk_by(|one, other| one.2 && other.2).rev() {
+            for series in records
+                .chunk_by(|one, other| is_dropped(one) && is_dropped(other))
+                .rev()
+            {
                 let last = series.iter().map(|it| it.1).max().unwrap();
-                next = if series[0].2 { next.min(last) } else { last };
-                waits.extend(series.iter().map(|it| (producer, partition, it.0, next)));
+                next = if is_dropped(&series[0]) {
+                    next.min(last)
+                } else {
+                    last
+                };
+                for &(from, own_end, ending) in series {
+                    let until = match ending {
+                        Ending::Failed => next.max(own_end),
+                        Ending::Kept | Ending::Lost => next,
+                    };
+                    waits.push((producer, partition, from, until));
+                }
             }
         }
         waits
