@@ -27,7 +27,7 @@ use crate::common::*;
 use crate::naive::{NaiveChecker, NaiveLags};
 
 /// Tests a relation on many cases. It returns a list of situations, and whether the case had each.
-/// At least one case in 200 must have each situation, or a pass would mean nothing.
+/// At least 2 % of the cases must have each situation, or a pass would mean nothing.
 fn relation<T: std::fmt::Debug, const N: usize>(
     name: &str,
     inputs: impl Strategy<Value = (Case, T)>,
@@ -58,7 +58,7 @@ fn relation<T: std::fmt::Debug, const N: usize>(
             failures.len()
         );
     }
-    assert!(situations.values().all(|count| count * 200 >= cases));
+    assert!(situations.values().all(|count| count * 50 >= cases));
 }
 
 /// The fuzzer's clusters, with any profile, `acks` and kind of fault. They have few faults, so that one
@@ -134,14 +134,19 @@ fn add_producer(file: &mut ScenarioFile, topic: &str) {
 fn isolate(file: &mut ScenarioFile, client: Index) {
     let producers = file.producers.iter().map(|it| &it.name);
     let names = Vec::from_iter(producers.chain(file.consumers.iter().map(|it| &it.name)));
-    file.faults.push(Fault {
+    let fault = isolation(client.get::<&String>(&names));
+    file.faults.push(fault);
+}
+
+fn isolation(client: &str) -> Fault {
+    Fault {
         name: "isolation".into(),
         kind: FaultKind::Partition,
         at: Duration::from_millis(5_300),
         length: Some(Duration::from_millis(12_000)),
-        from: vec![Node::Client(client.get(&names).to_string())],
+        from: vec![Node::Client(client.into())],
         ..Fault::default()
-    });
+    }
 }
 
 /// The naive checkers know no mirrors and no stored records. They assume that consumers begin at offset 0.
@@ -405,6 +410,29 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
     });
 }
 
+/// Removes the ways in which a longer load changes what happens to earlier records.
+fn cuttable(file: &mut ScenarioFile) {
+    traceable(file);
+    without_contention(file);
+    // Lost packets make latencies random.
+    file.faults.retain(|it| it.one_in.is_none());
+    let settings = file.settings.get_or_insert_default();
+    // A higher value limits the rate of commits, so later records delay earlier ones.
+    settings.set("replica.fetch.min.bytes", 1);
+    // Like a fault, leader balancing does not begin after the cut.
+    settings.set("auto.leader.rebalance.enable", false);
+}
+
+/// The last fault makes one record after another fail. A cut during that series shortens its wait.
+fn ending_with_failures(file: &mut ScenarioFile) {
+    cuttable(file);
+    give_up_early(&mut file.producers[0], 1_000);
+
+    let last = isolation(&file.producers[0].name);
+    file.faults.retain(|fault| fault.at.time() < last.at.time());
+    file.faults.push(last);
+}
+
 /// Later records move the events of the whole run a little, which can cost another fetch and retry.
 /// So the limit is a quarter, and at least 1.5 s, below the wait.
 ///
@@ -412,17 +440,7 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
 /// failures form one series, and the first does not announce the second.
 #[test]
 fn a_shorter_run_hides_no_loss_and_no_wait() {
-    let cases = scenarios(|file| {
-        traceable(file);
-        without_contention(file);
-        // Lost packets make latencies random.
-        file.faults.retain(|it| it.one_in.is_none());
-        let settings = file.settings.get_or_insert_default();
-        // A higher value limits the rate of commits, so later records delay earlier ones.
-        settings.set("replica.fetch.min.bytes", 1);
-        // Like a fault, leader balancing does not begin after the cut.
-        settings.set("auto.leader.rebalance.enable", false);
-    });
+    let cases = prop_oneof![3 => scenarios(cuttable), 1 => scenarios(ending_with_failures)];
     relation("cut", (cases, lengths()), |case, delay| {
         let spec = case.spec();
         let mut trace = NaiveChecker::new(&spec);
