@@ -92,7 +92,7 @@ fn github_shows_what_failed_beside_its_line() {
         .unwrap();
     let got = Got::of(args.join(" "), output).code(1);
     let wanted = "::error file=ci/wrong.toml,line=16,title=wrong under pre-4485%3A 50 %25 <of> \"it\" & more::";
-    got.err_has(wanted).err_has("records_appended = 101");
+    got.err_has(wanted).err_has("records_appended = 100");
     assert!(
         !lab.run(&args).code(1).err.contains("::error"),
         "nobody else sees it"

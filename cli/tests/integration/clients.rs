@@ -47,7 +47,7 @@ fn requests_without_responses_are_counted_and_told_apart() {
         "title = 't'\nduration = '20s'\nbrokers = 2\n[[topic]]\nname = 't'\nreplicas = [1, 2]";
     lab.write(
         "s.toml",
-        format!("{cluster}\n[[producer]]\nname = 'p'\nacks = 0\nrate = '10/s'\n{cut}"),
+        format!("{cluster}\n[[producer]]\nname = 'p'\nacks = 0\narrivals = {{ rate = '10/s', first = '0s' }}\n{cut}"),
     );
     lab.run_line("isrlab replay s.toml --no-files --profile kafka-3.9")
         .out_has("no outcome at the end: 101 of 201");

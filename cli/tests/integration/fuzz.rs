@@ -262,7 +262,7 @@ fn a_slow_producer_neither_hides_a_loss_nor_counts_as_tested() {
     let text = "title = 't'\nduration = '60s'\nbrokers = 6\ncompare = 'kafka-4.1'\nsettings.min.insync.replicas = 2
 topic = [{ name = 'x', replicas = [[1, 2, 3], [4, 5, 6]] }, { name = 'y', replicas = [4, 5, 6] }]
 producer = [
-  { name = 'slow', topic = 'x', partition = 0, arrivals = { interval = '70s' } },
+  { name = 'slow', topic = 'x', partition = 0, arrivals = { interval = '70s', first = '0s' } },
   { name = 'fast', topic = 'x', partition = 1, rate = '2/s' },
 ]";
     lab.write("c.toml", text);

@@ -31,20 +31,21 @@ fn seconds(results: &Value, metric: &str) -> f64 {
         / 1e3
 }
 
+/// An outage begins with the first send after its fault, which is up to 50 ms later.
 #[test]
 fn an_outage_counts_whatever_causes_it() {
     for (name, length_s) in [
-        ("second-producer", 60.0..70.0),
-        ("short-delivery", 60.0..70.0),
-        ("producer-stall", 60.0..70.0),
+        ("second-producer", 59.95..70.0),
+        ("short-delivery", 59.95..70.0),
+        ("producer-stall", 59.95..70.0),
         ("acks-one", 30.0..46.0),
         ("many-stalls", 48.0..120.0),
         ("outage-then-stall", 16.0..60.0),
         ("stall-then-outage", 16.0..60.0),
         ("copying-follower", 17.0..20.0),
-        ("cut-alone", 25.0..30.0),
-        ("cut-bystander", 25.0..30.0),
-        ("cut-link-stall", 25.0..30.0),
+        ("cut-alone", 24.95..30.0),
+        ("cut-bystander", 24.95..30.0),
+        ("cut-link-stall", 24.95..30.0),
         ("repeated-stalls", 59.0..70.0),
     ] {
         let outage_s = seconds(&results(&text(name), "", 1), "unavailable_ms_max");
@@ -62,7 +63,7 @@ fn records_wait_for_their_commit_with_any_acks() {
         );
         for metric in ["unavailable_ms_max", "produce_wait_ms_max"] {
             assert!(
-                (279.0..300.0).contains(&seconds(&results, metric)),
+                (278.95..300.0).contains(&seconds(&results, metric)),
                 "{metric}"
             );
         }
@@ -80,12 +81,14 @@ fn an_outage_does_not_last_until_a_sticky_producer_returns() {
 fn the_threshold_decides_which_records_are_late() {
     let results = results(&text("cut-alone"), "--set outage.threshold=40s", 3);
     assert_eq!(seconds(&results, "unavailable_ms_max"), 0.0);
-    assert!(seconds(&results, "produce_wait_ms_max") >= 25.0);
+    assert!(seconds(&results, "produce_wait_ms_max") >= 24.95);
 }
 
 #[test]
 fn writable_is_false_exactly_during_an_outage() {
-    let scenario = text("short-delivery");
+    // A send meets the start of the cut. Otherwise a limit just above the outage is not tested.
+    let pinned = "arrivals = { rate = '20/s', first = '0s' }";
+    let scenario = text("short-delivery").replace("rate = \"20/s\"", pinned);
     let outage_ms = seconds(&results(&scenario, "", 1), "unavailable_ms_max") * 1e3;
     for (limit_ms, code) in [(outage_ms.ceil() - 1.0, 1), (outage_ms.ceil(), 0)] {
         let results = results(&scenario.replace("12s", &format!("{limit_ms}ms")), "", code);
@@ -341,4 +344,17 @@ fn a_steady_load_misses_no_backoff_of_a_rolling_restart() {
 #[test]
 fn a_reset_hides_no_lasting_growth() {
     replay(&text("growth-after-reset"), "").code(1);
+}
+
+/// Some records expire after `delivery.timeout.ms`, 120 s. Later ones succeed before that.
+#[test]
+fn a_failed_record_waits_until_its_own_failure() {
+    let scenario = "title = 't'\nduration = '4m'\nbrokers = 3\nsettings = { min.insync.replicas = 2 }
+        topic = [{ name = 'orders', partitions = 12, replication.factor = 3 }]
+        producer = [{ name = 'app', rate = '20/s', count = 4 }]
+        fault = [{ name = 'f1', kind = 'power-loss', broker = 1, at = '10s', restart.after = '60s' }]";
+    let results = replay(scenario, "--seeds 20 --format json").json();
+
+    let wait_s = seconds(&results, "produce_wait_ms_max");
+    assert!((120.0..121.0).contains(&wait_s), "{wait_s}");
 }

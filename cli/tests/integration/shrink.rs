@@ -206,7 +206,7 @@ fn only_the_failed_clause_is_shrunk() {
 fn a_failed_expectation_keeps_its_question() {
     let result = shrunk(WAITS);
     let (file, text) = (result.scenario.file(), result.scenario.source_text());
-    assert_eq!(file.topics[0].replicas, [[1, 2, 3]], "{text}");
+    assert_eq!(file.topics[0].replicas, [[2, 3, 1]], "{text}");
     assert!(
         result.after.settings == 2 && text.contains("linger.ms"),
         "{text}"
@@ -225,7 +225,7 @@ fn a_failed_expectation_keeps_its_question() {
     let story = story.unwrap().paragraphs.concat();
     for part in [
         "expected produce_wait_ms_max <= 15s",
-        "(waits for follower 2, waits for follower 3)",
+        "(leader stopped, ISR below min.insync.replicas)",
         "broker 3 is unfenced",
     ] {
         assert!(story.contains(part), "{story}");

@@ -1,4 +1,4 @@
-//! Seeds move the periodic timers, unless a scenario pins them.
+//! Seeds move the periodic timers and regular sends, unless a scenario pins them.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::{RunOptions, Simulation};
 
 use crate::cases::{lab, metrics, run_in};
+use crate::common::Lab;
 
 /// Returns the lowest and the highest value of a metric in 20 seeds.
 fn range(arguments: &str, name: &str) -> [f64; 2] {
@@ -142,4 +143,60 @@ fn clones_do_not_send_together() {
         .len()
     };
     assert_eq!(["fixed", "random"].map(appends), [3, 30]);
+}
+
+#[test]
+fn seeds_move_bursts_and_ramps() {
+    for kind in [
+        "'on-off', rate = '1/s', on = '3s', off = '1s'",
+        "'ramp', from = 1, to = 1.1, over = '3s'",
+    ] {
+        let rest = format!(
+            "duration = '5s'
+             topic = [{{ name = 't', replicas = [1] }}]
+             producer = [{{ name = 'p', arrivals = {{ kind = {kind} }} }}]"
+        );
+        assert_moves(&rest, 1_000, |event| {
+            matches!(event, Event::Record(RecordEvent::Appended { .. }))
+        });
+    }
+}
+
+/// Returns in how many of 200 seeds the crash of a leader loses a record with `acks=1`.
+/// A record needs 10 ms to reach the followers.
+fn seeds_with_a_loss(phases: &str, load: &str) -> usize {
+    let scenario = format!(
+        "title = 't'\nduration = '25s'\nbrokers = 3\ntimer.phases = '{phases}'
+         topic = [{{ name = 'orders', replication.factor = 3 }}]
+         producer = [{{ name = 'app', acks = 1, {load} }}]
+         link.follower.latency = '10ms'
+         fault = [{{ name = 'f', kind = 'crash', broker = 1, at = '5s' }}]"
+    );
+    let lab = Lab::new();
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab sweep s.toml --seeds 200 --out out")
+        .code(0);
+
+    let runs = lab.rows("out/summary.csv");
+    runs.iter().filter(|run| run["records_lost"] != "0").count()
+}
+
+/// A record has one copy for 10 of every 50 ms. That gives 40 seeds, with a standard deviation of 5.7.
+#[test]
+fn seeds_move_a_constant_rate() {
+    for load in ["rate = '20/s'", "arrivals.interval = '50ms'"] {
+        let seeds = seeds_with_a_loss("random", load);
+        assert!((26..=54).contains(&seeds), "{seeds} with {load}");
+    }
+}
+
+#[test]
+fn fixed_timers_or_a_first_time_pin_a_constant_rate() {
+    assert_eq!(seeds_with_a_loss("fixed", "rate = '20/s'"), 0);
+
+    // The second load sends 10 ms before the crash, and its record lingers for 5 ms.
+    for (first, seeds) in [("0s", 0), ("40ms", 200)] {
+        let load = format!("arrivals = {{ rate = '20/s', first = '{first}' }}");
+        assert_eq!(seeds_with_a_loss("random", &load), seeds, "{first}");
+    }
 }

@@ -319,7 +319,7 @@ fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
 fn the_waits_of_pending_records_are_marked_as_lower_bounds() {
     let report = replay_text(
         "title = 't'\nduration = '20s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]\n\
-         producer = [{ name = 'p', rate = '10/s', delivery.timeout.ms = 2147483647 }]\n\
+         producer = [{ name = 'p', arrivals = { rate = '10/s', first = '0s' }, delivery.timeout.ms = 2147483647 }]\n\
          fault = [{ name = 'f', kind = 'crash', broker = 1, at = '10s' }]",
     );
     assert_has(&report.read("overview.svg"), &["lower bound"]);

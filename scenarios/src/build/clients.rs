@@ -66,6 +66,11 @@ pub(super) fn producers(
         }
         let template = producer(blueprint, table, at, inputs)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
+
+        // Clones are spread also after a given time. Otherwise they would send in bursts.
+        let is_clone = table.count > Some(1);
+        let first_send = table.arrivals.as_ref().and_then(|arrivals| arrivals.first);
+        let has_fixed_phase = first_send.is_some() && !is_clone;
         producers.extend(table_names.into_iter().enumerate().map(|(clone, name)| {
             let partitioner = match table.partition {
                 Some(Partitioner::Fixed(partition)) => spec::Partitioner::Partition(partition),
@@ -78,7 +83,8 @@ pub(super) fn producers(
             ProducerSpec {
                 name,
                 partitioner,
-                is_clone: table.count > Some(1),
+                has_fixed_phase,
+                is_clone,
                 ..template.clone()
             }
         }));

@@ -119,7 +119,9 @@ pub struct Arrivals {
     /// Mean time from one request to the next. Default: set by `rate`.
     pub mean: Option<NonZeroDuration>,
     /// Time of the first request. For `on-off` it counts from the beginning of each burst, and must
-    /// be less than `on`. Default: `"0s"`.
+    /// be less than `on`.
+    ///
+    /// Clones are spread over the interval after it. Default: [set by the seed](limits.md#timers), within one interval.
     pub first: Option<Duration>,
     /// Start of the ramp or of the random process.
     ///

@@ -49,6 +49,8 @@ fn defaults_are_those_of_the_simulator_and_of_the_profile() {
         };
         let mut producer = ProducerSpec::new("p", 0, arrivals);
         producer.settings = ClientProfile::of_brokers(&profile).producer;
+        // The file gives no first time, unlike `arrivals`.
+        producer.has_fixed_phase = false;
         assert_eq!(spec.producers, [producer]);
         let link = LinkSpec::constant(SimDuration::from_micros(500));
         assert_eq!((spec.links.follower, spec.links.producer), (link, link));

@@ -94,7 +94,7 @@ impl Producer {
         let settings = cluster.profile.with_client_defects(spec.settings);
         let mut arrivals = ArrivalSchedule::new(&spec.arrivals, streams, &spec.name);
         let phases = cluster.timer_phases;
-        if spec.is_clone {
+        if !spec.has_fixed_phase {
             arrivals.shift(|interval| phases.offset(streams, &spec.name, "arrivals", interval));
         }
         // Clones in step would send bursts to one broker after another.

@@ -532,7 +532,10 @@ pub struct ProducerSpec {
     pub partitioner: Partitioner,
     /// When the application passes records to it.
     pub arrivals: Arrivals,
-    /// Other producers have the same `arrivals`. Random phases shift each by a part of its interval.
+    /// Whether regular `arrivals` keep their times. Otherwise [`TimerPhases::Random`] delays them by a
+    /// part of their interval.
+    pub has_fixed_phase: bool,
+    /// Other producers have the same `arrivals`. With random phases, each starts at a random partition.
     pub is_clone: bool,
     /// The default number of records in one arrival; at least 1.
     pub records_per_arrival: u32,
@@ -566,6 +569,7 @@ impl ProducerSpec {
             topic,
             partitioner: Partitioner::RoundRobin,
             arrivals,
+            has_fixed_phase: true,
             is_clone: false,
             records_per_arrival: 1,
             record_bytes: 100,

@@ -8,7 +8,7 @@ crate::protocol::named_enum! {
     pub enum TimerPhases: "kind of phases" {
         /// The cluster has been running for an unknown time, so the seed decides each phase.
         Random = "random",
-        /// Every timer starts with the run, and the clones of a producer send together.
+        /// Every timer and every constant rate starts with the run, so the clones of a producer send together.
         Fixed = "fixed",
     }
 }
