@@ -129,14 +129,14 @@ fn the_loss_of_a_zone_lasts_one_session_only_with_racks() {
             .as_nanos()
             / 1_000_000_000
     };
-    let with_racks =
-        in_zones("kind = 'partition', from = 'rack a', for = '60s'").replace("= 18", "= 90");
+    // A sticky producer would reach the affected partitions late.
+    let with_racks = in_zones("kind = 'crash', rack = 'a', restart.after = '60s'")
+        .replace("= 18", "= 90")
+        .replace(" acks =", " partition = 'round-robin', acks =");
     assert!((7..=10).contains(&outage_s(&with_racks)));
     let without = with_racks
         .replace("racks = ['a', 'b', 'c']", "")
-        .replace("'rack a'", "[1, 4, 7]");
-    // A sticky producer would reach the affected partitions late.
-    let without = without.replace("acks =", "partition = 'round-robin', acks =");
+        .replace("rack = 'a'", "brokers = [1, 4, 7]");
     assert!(outage_s(&without) >= 55);
 }
 
