@@ -564,7 +564,11 @@ fn a_healthy_cluster_passes_for_every_duration() {
             "produce_wait_ms_max <= 3s && produce_latency_max_ms <= 3s",
         );
     });
-    // At a whole second, a constant load offers a record at the last instant.
+
+    // With fixed timers, a constant load offers a record at the last instant of a whole second.
+    let phases = select(&[TimerPhases::Fixed, TimerPhases::Random]);
+    let cases = (cases, phases)
+        .prop_map(|(case, phases)| case.edit(|file| file.timer_phases = Some(phases)));
     let durations = prop_oneof![lengths(), (1..60u64).prop_map(SimDuration::from_secs)];
     relation("healthy", (cases, durations), |case, duration| {
         use MetricId::*;
