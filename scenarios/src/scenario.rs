@@ -634,7 +634,7 @@ impl Scenario {
     pub fn expects_failed_records(&self, profile: &Profile, summary: &RunSummary) -> bool {
         self.in_force(profile, summary)
             .any(|expect| match &expect.check {
-                Check::Metrics { condition, .. } => condition.requires_any(MetricId::RecordsFailed),
+                Check::Metrics { condition, .. } => condition.requires_any(MetricId::FAILURES),
                 _ => false,
             })
     }

@@ -85,10 +85,10 @@ impl Condition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
-    /// Whether the condition is false in every run in which this metric is 0.
-    pub(crate) fn requires_any(&self, id: MetricId) -> bool {
+    /// Whether the condition is false in every run in which all these metrics are 0.
+    pub(crate) fn requires_any(&self, ids: &[MetricId]) -> bool {
         let read = |metric: &Metric, _: &_| {
-            if metric.id == id {
+            if ids.contains(&metric.id) {
                 Interval::exactly(0)
             } else {
                 Interval::UNKNOWN

@@ -238,7 +238,7 @@ impl Expectation {
                 *property == violation.property && cause.is_none_or(|it| it == violation.cause)
             }
             Check::Metrics { condition, .. } => {
-                violation.allowed_by.is_some() && condition.requires_any(MetricId::RecordsLost)
+                violation.allowed_by.is_some() && condition.requires_any(&[MetricId::RecordsLost])
             }
             _ => false,
         }

@@ -348,6 +348,15 @@ pub struct Metric {
 }
 
 impl MetricId {
+    /// The metrics that count failed writes.
+    pub const FAILURES: &[MetricId] = &[
+        Self::RecordsFailed,
+        Self::RequestsFailed,
+        Self::TooLargeErrors,
+        Self::TimestampBatchesRejected,
+        Self::TimestampRecordsRejected,
+    ];
+
     /// Returns its row in [`METRICS`].
     pub fn metric(self) -> &'static Metric {
         &METRICS[self as usize]
