@@ -27,7 +27,7 @@ pub(crate) struct FuzzArgs {
     /// Number of random runs under each profile; the same number gives the same results
     #[arg(long, value_name = "N", conflicts_with = "budget", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
-    /// Search for this much wall time, such as 30s or 5m. The classic faults always run, and minimising the examples takes extra time
+    /// Search for this much wall time, such as 30s or 5m. If it ends during the classic faults, the search is incomplete. Minimising the examples takes extra time
     #[arg(long, value_name = "DURATION", default_value = "1m")]
     budget: SimDuration,
     #[command(flatten)]

@@ -58,9 +58,9 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
     };
     print_notes(&scenario, &[]);
     if scenario.drops_expectations([]) {
-        output::note(&format!(
-            "note: the built-in scenario dropped expectations, because the options change it"
-        ));
+        output::note(
+            "note: the built-in scenario dropped expectations, because the options change it",
+        );
     }
     let start = Start::of(&scenario, !input.profile.is_empty())?;
     Ok(match &args.export {

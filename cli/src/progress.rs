@@ -109,6 +109,14 @@ fn describe(progress: &Progress, elapsed: Duration) -> (f64, String) {
         runs, runs_done, ..
     } = *progress;
     let elapsed_s = elapsed.as_secs_f64();
+    if let Some((done, all)) = progress.classics {
+        // Without a budget, the time of the random runs is still unknown.
+        let share = progress
+            .budget
+            .map_or(0.0, |budget| fraction(elapsed_s, budget.as_secs_f64()));
+        return (share, format!("{done} of {all} runs with classic faults"));
+    }
+
     match progress.budget {
         Some(budget) => (
             fraction(elapsed_s, budget.as_secs_f64()),

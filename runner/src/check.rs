@@ -13,7 +13,7 @@ use crate::{CheckId, CheckKind, ExitCode};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// A built-in property had nothing to test.
+    /// A built-in property had nothing to test, or a search has replaced the faults that the check is about.
     NotApplicable,
     /// The check held, or is a probe with an answer.
     #[default]
@@ -63,6 +63,8 @@ pub enum Policy {
     Allowed,
     /// A known bug of this Kafka version has put records at risk. Their loss would be another check.
     KnownRisk,
+    /// It is about the scenario's own faults, which a search has replaced.
+    Replaced,
 }
 
 /// One statement about one run, one model, or a whole command.
@@ -229,6 +231,7 @@ impl Check {
             (_, Allowed) => Outcome::Tolerated,
             (_, Violated) => Outcome::Failed,
             (SelfCheck | Guarantee | Probe, NotTested) => Outcome::NotApplicable,
+            (_, NotTested) if self.policy == Some(Policy::Replaced) => Outcome::NotApplicable,
             (_, NotTested) if strict => Outcome::Incomplete,
             (_, NotTested) => Outcome::Skipped,
         }

@@ -20,6 +20,8 @@ pub struct Progress {
     pub runs: usize,
     /// Includes the runs of an earlier, interrupted command.
     pub runs_done: usize,
+    /// While a search runs its classic fault sequences: their finished runs, and all their runs under this profile.
+    pub classics: Option<(usize, usize)>,
     /// The wall time after which a search ends. `runs` is then only an upper limit.
     pub budget: Option<Duration>,
     /// Total virtual time of the runs that this process has to do; 0 if it is unknown.

@@ -169,6 +169,7 @@ impl<'a, F: Finished> Parts<'a, F> {
         (self.control.progress)(&Progress {
             runs: self.plan.runs(),
             runs_done: self.runs_resumed + self.runs_done.fetch_add(runs, Ordering::Relaxed) + runs,
+            classics: None,
             budget: None,
             virtual_ns: self.virtual_ns(self.plan.runs() - self.runs_resumed),
             virtual_ns_done: self

@@ -224,7 +224,7 @@ impl Results {
 
     /// Each violation gets the command that repeats all runs.
     pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
-        if cell.runs == 0 {
+        if cell.runs == 0 && totals.is_empty() {
             return;
         }
         let (plan, number) = (&self.plan, cell.cell);

@@ -80,9 +80,72 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
 #[test]
 fn a_budget_ends_normally_and_names_its_seeds() {
     let lab = lab_with("[fuzz]\nkinds = \"pause\"\n");
-    lab.run_line("isrlab fuzz c.toml --budget 100ms --seed 3 --verbose")
+    lab.run_line("isrlab fuzz c.toml --budget 2s --seed 3 --verbose")
         .code(0)
         .out_has("isrlab fuzz c.toml --profile kafka-4.4 --seed 3 --seeds ");
+}
+
+#[test]
+fn the_classic_faults_show_progress_and_stop_at_the_budget() {
+    let lab = lab_with("");
+    let search = "fuzz c.toml --budget 3s --duration 10h --set producer.p.rate=10000/s";
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_isrlab"));
+    command
+        .current_dir(lab.path("."))
+        .env("ISRLAB_FREQUENT_PROGRESS", "1");
+    let got = command.args(search.split(' ')).output().unwrap();
+    assert_eq!(got.status.code(), Some(3));
+    assert!(String::from_utf8_lossy(&got.stderr).contains("0 of 7 runs with classic faults"));
+    assert!(String::from_utf8_lossy(&got.stdout).contains("The budget ended during"));
+}
+
+#[test]
+fn sound_clusters_pass() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init c.toml").code(0);
+    let search = "isrlab fuzz c.toml --strict --no-files --seeds 2 --allow cleared-elr --allow stuck-reassignment";
+    lab.run_line(search)
+        .code(0)
+        .out_has("So \"no outage lasts longer than 15 s\" does not apply.");
+
+    let recovery = "expect = [{ that = 'heals', holds = 'recovery_ms <= 1h' }]";
+    let premise = "invariant = [{ name = 'i', premise = 'isr_size == 2', condition = 'hw >= 0' }]";
+    for (duration, topic, producer, tables) in [
+        ("60s", "partitions = 12", "rate = '100/s'", ""),
+        (
+            "60s",
+            "partitions = 30",
+            "rate = '0.1/s', partition = 'round-robin'",
+            "",
+        ),
+        (
+            "60s",
+            "size = '5GB'",
+            "rate = '5/s'",
+            "machine.network.inbound = '5MB/s'",
+        ),
+        ("10s", "partitions = 3", "rate = '10/s'", recovery),
+        ("60s", "partitions = 3", "rate = '10/s'", premise),
+    ] {
+        let text = format!("title = 't'\nduration = '{duration}'\nbrokers = 5\nsettings.min.insync.replicas = 2
+topic = [{{ name = 't', replication.factor = 3, {topic} }}]\nproducer = [{{ name = 'p', {producer} }}]\n{tables}");
+        lab.write("c.toml", text);
+        lab.run_line(search).code(0);
+    }
+}
+
+/// A follower copies at most 50 kB/s of the 200 kB/s that arrive.
+#[test]
+fn more_time_does_not_pass_a_cluster_that_never_catches_up() {
+    let lab = lab_with(
+        "record.bytes = 2000\n[settings]\nreplica.fetch.max.bytes = 20000\n[link.follower]\nlatency = '200ms'",
+    );
+    let load = "--set producer.p.acks=1 --set producer.p.rate=100/s --set fuzz.kinds=shutdown";
+    lab.run_line(&format!(
+        "isrlab fuzz c.toml --strict --no-files --seeds 1 --allow all {load}"
+    ))
+    .code(3)
+    .out_has("No run tested recovery");
 }
 
 #[test]
@@ -170,7 +233,6 @@ fn classic_faults_stay_within_the_limits_of_the_search() {
             "--strict --set fuzz.length.max=5s",
             "fuzz.length.max is too short",
         ),
-        ("--strict --duration 10s", "the duration is too short"),
     ] {
         let search = format!("isrlab fuzz c.toml --no-files --seeds 1 --format json {options}");
         let result = &lab.run_line(&search).json()["search"]["classics"][5];
@@ -365,11 +427,12 @@ fn a_failed_expectation_is_a_finding_and_is_shrunk() {
         lab_with("[[expect]]\nthat = \"the ISR never shrinks\"\nholds = \"isr_shrinks == 0\"\n");
     let search =
         "isrlab fuzz c.toml --seeds 2 --set fuzz.kinds=shutdown --set fuzz.faults.max=3 --out f";
-    lab.run_line(&format!("{search} --verbose"))
+    let got = lab
+        .run_line(&format!("{search} --verbose"))
         .code(1)
         .out_has("✗ The expectation \"the ISR never shrinks\" fails in ")
-        .out_has("--allow 'the ISR never shrinks'")
         .out_has("isrlab replay f/expectation.found.toml");
+    assert!(!got.out.contains("--allow"), "{}", got.shown());
     assert_eq!(
         lab.read("f/expectation.toml").matches("[[fault]]").count(),
         1

@@ -118,15 +118,16 @@ fn the_fuzzer_finds_and_shrinks_a_violation() {
     let search = "isrlab fuzz s.toml --seeds 6 --set fuzz.kinds=crash --out f";
     lab.run_line(search)
         .code(1)
-        .out_has("--allow full")
         .out_has("1 invariant and")
-        .out_has("named was not tested");
+        .out_has("\"named\" does not apply");
     lab.run_line("isrlab replay f/full.toml")
         .code(1)
         .out_has("full is violated");
     let allowed = format!("{search}2 --no-shrink --allow full");
     lab.run_line(&allowed).code(0);
-    lab.run_line(&format!("{allowed} --strict --force")).code(3);
+    lab.run_line(&format!("{allowed} --strict --force")).code(0);
+    lab.run_line(&format!("{allowed} --require named --force"))
+        .code(3);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> R
 #[test]
 fn a_budget_gives_the_results_of_a_number_of_seeds() {
     let text = &(TEXT.replace("1/s", "30/s") + "[[expect]]\nthat = 'e'\nholds = 'isr_shrinks < 2'");
-    let timed = search(text, 1, 3, Some(Duration::from_millis(100)));
+    let timed = search(text, 1, 3, Some(Duration::from_secs(1)));
     assert!(timed.is_complete());
     let counted = search(text, timed.plan.seeds.count, 1, None);
     assert_eq!(json!(timed), json!(counted));

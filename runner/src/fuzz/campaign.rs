@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use isrlab_scenarios::file::Fault;
@@ -21,12 +22,13 @@ use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use super::generate::{Sequence, kept_expectations};
+use super::length::{Extension, has_steady_load, shorten};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finding, Finished, Outcome, Parts,
-    Plan, RunError, Sampling, Status, parallel, run,
+    Plan, Progress, Run, RunError, Sampling, Status, parallel, run,
 };
 
 /// The number of seeds between two updates of the corpus.
@@ -35,8 +37,6 @@ pub const BATCH_SEEDS: usize = 128;
 pub const CAMPAIGN_SEEDS: usize = 32_768;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
-/// One in this many seeds runs for its whole duration, to reach late timers such as leader balancing.
-const WHOLE_ONE_IN: u64 = 32;
 
 pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
     Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strict)
@@ -148,15 +148,6 @@ pub struct ClassicResult {
     pub gap: Option<String>,
 }
 
-/// Lets the load of a run end once the cluster has recovered, unless it must last.
-///
-/// `index` is the position of the run's seed in its search, from 0.
-pub fn shorten(cell: &mut Cell, index: u64) {
-    let mut expectations = cell.scenario.expectations().iter();
-    cell.spec.ends_after_recovery = !(index + 1).is_multiple_of(WHOLE_ONE_IN)
-        && !expectations.any(|it| it.needs_whole_duration());
-}
-
 /// Records whether the faults of a run met records and had an effect. Each map has the first time for each partition.
 #[derive(Default)]
 struct Exposure {
@@ -221,30 +212,63 @@ struct Attempt {
     events: u64,
     duration_ns: u64,
     records_failed: u64,
+    /// Kept only until its length is decided, because a batch of summaries is large.
+    run: Option<Run>,
     exposure: Exposure,
     /// `None` if it could not be drawn.
     scenario: Option<Scenario>,
 }
 
 impl Attempt {
+    /// Runs a scenario for as long as its recovery needs. `index` is the position of its seed in the campaign.
+    ///
     /// An error or a panic becomes a check. Returns `None` after an interrupt.
     fn new(
+        generator: &Generator,
         draw: impl Fn() -> Result<Cell, LoadError>,
         simulate: impl Fn(&Cell) -> Result<Option<Attempt>, RunError>,
         index: u64,
     ) -> Option<Self> {
+        // The generator fits a random cluster and its load to the length of the run.
+        let is_drawn = generator.has_random_cluster();
         let mut attempt = Attempt::default();
-        let result = catch_panic(|| {
+        let result = catch_panic(|| -> Result<_, RunError> {
             let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
-            attempt.scenario = Some(cell.scenario.clone());
-            cell.is_fuzzed = true;
-            shorten(&mut cell, index);
-            simulate(&cell)
+            let mut extension = Extension::default();
+            let mut shorter = None;
+            loop {
+                attempt.scenario = Some(cell.scenario.clone());
+                cell.is_fuzzed = true;
+                if is_drawn || has_steady_load(&cell.spec) {
+                    shorten(&mut cell, index);
+                }
+                let Some(latest) = simulate(&cell)? else {
+                    return Ok(None);
+                };
+
+                // A longer run could hide a violation.
+                let is_final = is_drawn
+                    || latest
+                        .checks
+                        .iter()
+                        .any(|check| check.status == Status::Violated);
+                let open = latest.run.as_ref().filter(|_| !is_final);
+                let Some(longer) =
+                    open.and_then(|run| extension.next(&cell, run, shorter.as_ref()))
+                else {
+                    return Ok(Some(latest));
+                };
+                let profile = longer.profiles()[0].clone();
+                cell = Cell::new(cell.number, longer, &profile)?;
+                shorter = latest.run;
+            }
         });
+
         match result {
             Ok(Ok(run)) => {
                 attempt = Attempt {
                     scenario: attempt.scenario,
+                    run: None,
                     ..run?
                 }
             }
@@ -265,7 +289,7 @@ impl Attempt {
 
     /// Returns why the absence of findings would not show that the cluster survived.
     /// The faults were aimed at the `partitions`.
-    fn gap(&self, partitions: &[PartitionIndex]) -> Option<String> {
+    fn gap(&self, plan: &Plan, partitions: &[PartitionIndex]) -> Option<String> {
         let faults = self
             .scenario
             .as_ref()
@@ -278,6 +302,10 @@ impl Attempt {
             if check.is(Fact::RunsCutShort) {
                 return Some(check.evidence.clone());
             }
+            // The search as a whole must test these, but not each sequence.
+            if check.kind.is_users() && (!has_faults || has_own_premise(check, plan)) {
+                return None;
+            }
             let is_needed = check.outcome(true) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
@@ -289,6 +317,21 @@ impl Attempt {
     }
 }
 
+/// Whether the user has limited an expectation or invariant to some situations.
+fn has_own_premise(check: &Check, plan: &Plan) -> bool {
+    match &check.id {
+        CheckId::Expectation(index) => plan.scenario.expectations()[*index].is_conditional(),
+        CheckId::Invariant(name) => {
+            let mut invariants = plan
+                .profiles
+                .iter()
+                .flat_map(|profile| plan.scenario.invariants_under(profile));
+            invariants.any(|invariant| invariant.name == *name && invariant.premise.is_some())
+        }
+        _ => false,
+    }
+}
+
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Campaign {
@@ -296,6 +339,8 @@ pub struct Campaign {
     pub(super) runs_failed: u64,
     pub(super) events: u64,
     pub(super) classics: Vec<ClassicResult>,
+    /// Whether all classic sequences have run. Otherwise a resumed campaign repeats them.
+    pub(super) has_classics: bool,
     pub(super) checks: Vec<CheckTotal>,
     pub(super) examples: Vec<Example>,
     /// The saved form of the corpus: the index of each run that improved it, and its visits.
@@ -352,30 +397,25 @@ impl Campaign {
         let generator = generator(plan, number);
         self.update_corpus(&generator, first_seed)
             .map_err(|error| RunError::refused(describe(&error)))?;
-        let attempt = |campaign: &Self, draw: Draw<'_>, index: u64| {
-            let draw = || Cell::new(number, draw()?, plan.profile(number));
-            Attempt::new(draw, |cell| simulate(campaign, plan, cell, control), index)
-        };
-        if first_seed == plan.seeds.first && self.classics.is_empty() {
-            let sequences = (generator.classics(first_seed, control))
-                .map_err(|error| RunError::refused(describe(&error)))?;
-            let scenarios = Vec::from_iter(sequences.iter().flat_map(|it| &it.scenarios));
-            let runs = parallel(plan.threads, scenarios.len(), |index| {
-                Ok(attempt(self, &|| Ok(scenarios[index].clone()), 0))
-            })?;
-            if control.is_stopped() {
+        if first_seed == plan.seeds.first {
+            self.run_classics(plan, number, control, None)?;
+            if !self.has_classics {
                 return Ok(());
             }
-            self.add_classics(sequences, runs, plan, number);
         }
+
         let count = runs.len().min((self.batches + 1) * BATCH_SEEDS) - self.runs;
         let runs = parallel(plan.threads, count, |offset| {
             if control.is_stopped() || (offset > 0 && Instant::now() >= deadline) {
                 return Ok(None);
             }
             let index = (self.runs + offset) as u64;
-            let draw = || generator.scenario(first_seed + index, &self.corpus);
-            Ok(attempt(self, &draw, index))
+            let draw = || {
+                let scenario = generator.scenario(first_seed + index, &self.corpus)?;
+                Cell::new(number, scenario, plan.profile(number))
+            };
+            let simulate = |cell: &Cell| simulate(self, plan, cell, &|| !control.is_stopped());
+            Ok(Attempt::new(&generator, draw, simulate, index))
         })?;
         for mut run in runs {
             let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
@@ -390,7 +430,56 @@ impl Campaign {
         Ok(())
     }
 
-    /// `runs` has one entry for each scenario of the `sequences`, in order.
+    /// Runs the classic sequences of a cell, unless that is done. It stops at an interrupt or at the wall time `end`.
+    pub(super) fn run_classics(
+        &mut self,
+        plan: &Plan,
+        cell: usize,
+        control: Control<'_>,
+        end: Option<Instant>,
+    ) -> Result<(), RunError> {
+        if self.has_classics {
+            return Ok(());
+        }
+        *self = Campaign::default();
+
+        let has_time = || !control.is_stopped() && end.is_none_or(|end| Instant::now() < end);
+        let generator = generator(plan, cell);
+        let sequences = generator
+            .classics(plan.seeds.first, &has_time)
+            .map_err(|error| RunError::refused(describe(&error)))?;
+        let scenarios = Vec::from_iter(sequences.iter().flat_map(|sequence| &sequence.scenarios));
+
+        let finished = AtomicUsize::new(0);
+        let keep_going = || {
+            (control.progress)(&Progress {
+                runs: plan.runs(),
+                classics: Some((finished.load(Ordering::Relaxed), scenarios.len())),
+                ..Progress::default()
+            });
+            has_time()
+        };
+        let runs = parallel(plan.threads, scenarios.len(), |index| {
+            if !keep_going() {
+                return Ok(None);
+            }
+            let draw = || Cell::new(cell, scenarios[index].clone(), plan.profile(cell));
+            let attempt = Attempt::new(
+                &generator,
+                draw,
+                |cell| self.simulate(plan, cell, &keep_going),
+                0,
+            );
+            finished.fetch_add(usize::from(attempt.is_some()), Ordering::Relaxed);
+            Ok(attempt)
+        })?;
+
+        self.has_classics = runs.len() == scenarios.len();
+        self.add_classics(sequences, runs, plan, cell);
+        Ok(())
+    }
+
+    /// `runs` has one entry for each scenario of the `sequences`, in order. The last ones can be missing.
     fn add_classics(
         &mut self,
         sequences: Vec<Sequence>,
@@ -399,10 +488,15 @@ impl Campaign {
         cell: usize,
     ) {
         for sequence in sequences {
-            let runs = Vec::from_iter(runs.drain(..sequence.scenarios.len()));
+            let runs = Vec::from_iter(runs.drain(..sequence.scenarios.len().min(runs.len())));
             let findings = runs.iter().flat_map(|it| Finding::all_in(&it.checks));
             let findings = Vec::from_iter(findings.sorted().dedup());
-            let gap = (sequence.partitions.iter()).find_map(|(run, it)| runs[*run].gap(it));
+            let gap = sequence
+                .partitions
+                .iter()
+                .find_map(|(run, partitions)| runs.get(*run)?.gap(plan, partitions));
+            let missing = (runs.len() < sequence.scenarios.len())
+                .then(|| "the search ended early".to_owned());
             let too_short = (sequence.obstacle.as_ref())
                 .filter(|it| it.is_inconclusive())
                 .map(ToString::to_string);
@@ -417,7 +511,11 @@ impl Campaign {
                 profile: plan.profile(cell).name().to_owned(),
                 runs: runs.len() as u64,
                 findings,
-                gap: sequence.obstacle.map(|it| it.to_string()).or(gap),
+                gap: sequence
+                    .obstacle
+                    .map(|it| it.to_string())
+                    .or(gap)
+                    .or(missing),
             });
             for run in runs {
                 self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
@@ -478,7 +576,7 @@ impl Campaign {
         &self,
         plan: &Plan,
         cell: &Cell,
-        control: Control<'_>,
+        keep_going: &dyn Fn() -> bool,
     ) -> Result<Option<Attempt>, RunError> {
         let scenario = &cell.scenario;
         let (mut coverage, mut exposure) = (Coverage::default(), Exposure::default());
@@ -487,15 +585,15 @@ impl Campaign {
             scenario.seed(),
             Sampling::ForChecks,
             &mut Tee::new(&mut coverage, &mut exposure),
-            &mut |_| !control.is_stopped(),
+            &mut |_| keep_going(),
         )?;
-        Ok(run.map(|run| {
+        Ok(run.map(|mut run| {
             let mut checks = Vec::new();
             let gate = plan.gate.with_scenario(&plan.scenario);
             for mut check in run
                 .record
                 .checks
-                .into_iter()
+                .drain(..)
                 .filter_map(|check| for_search(check, plan, cell))
             {
                 gate.apply(&mut check);
@@ -511,14 +609,14 @@ impl Campaign {
                 records_failed: run.summary.history.records.failed,
                 exposure,
                 scenario: None,
+                run: Some(run),
             }
         }))
     }
 }
 
-type Draw<'a> = &'a dyn Fn() -> Result<Scenario, LoadError>;
 /// [`Campaign::simulate`], or its replacement in a test.
-type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Attempt>, RunError>;
+type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
 
 /// Adapts the check of a random scenario to the plan. Random faults do harm, and some have no effect.
 fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
@@ -570,7 +668,10 @@ fuzz.kinds = ['crash', 'pause']";
             ..Plan::replay(Scenario::parse(TEXT, "t").unwrap(), "t")
         };
         let control = Control::default();
-        let mut campaign = Campaign::default();
+        let mut campaign = Campaign {
+            has_classics: true,
+            ..Campaign::default()
+        };
         let deadline = Instant::now() + Duration::from_secs(600);
         campaign
             .advance(&plan, &(0..5), control, deadline, simulate)
@@ -585,11 +686,13 @@ fuzz.kinds = ['crash', 'pause']";
 
     #[test]
     fn a_panic_and_an_overload_do_not_end_the_search() {
-        let results = search(|campaign, plan, cell, control| match cell.scenario.seed() {
-            6 | 8 => panic!("as planned"),
-            7 => Err(RunError::refused("too many messages")),
-            _ => campaign.simulate(plan, cell, control),
-        });
+        let results = search(
+            |campaign, plan, cell, keep_going| match cell.scenario.seed() {
+                6 | 8 => panic!("as planned"),
+                7 => Err(RunError::refused("too many messages")),
+                _ => campaign.simulate(plan, cell, keep_going),
+            },
+        );
         assert_eq!(
             (results.runs_finished, results.outcome()),
             (5, Outcome::Bug)
@@ -606,8 +709,8 @@ fuzz.kinds = ['crash', 'pause']";
     fn a_search_says_if_no_run_tested_recovery() {
         let gap = Fact::RecoveryUntested;
         assert!(!has(&search(Campaign::simulate), gap));
-        let results = search(|campaign, plan, cell, control| {
-            let mut run = campaign.simulate(plan, cell, control)?.unwrap();
+        let results = search(|campaign, plan, cell, keep_going| {
+            let mut run = campaign.simulate(plan, cell, keep_going)?.unwrap();
             run.checks.retain(|check| !check.is(Property::Recovers));
             Ok(Some(run))
         });

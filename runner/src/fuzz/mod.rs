@@ -9,9 +9,11 @@
 mod campaign;
 mod corpus;
 mod generate;
+mod length;
 mod search;
 
-pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example, shorten};
+pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, ClassicResult, Example};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};
+pub use length::shorten;
 pub use search::{Fuzzer, Search, heavy_load};

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use isrlab_scenarios::file::Partitioner;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
@@ -18,11 +19,13 @@ use crate::parts::SAVE_INTERVAL;
 use crate::plan::RUNS_MAX;
 use crate::{
     CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
-    Results, RunError, Status, options,
+    Policy, Results, RunError, Status, options,
 };
 
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
-                                 with `fault(…)`, `at`, `violates` or expected events";
+                                 with `at`, `violates` or expected events";
+
+const REPLACED: &str = "it is about faults that the search has replaced";
 
 /// A search is slow if its producers send this often per second, together.
 const HEAVY_RATE: f64 = 1_000.0;
@@ -53,10 +56,15 @@ pub fn heavy_load(plan: &Plan) -> Option<String> {
     } else {
         "arrivals"
     };
+    let spread = if busiest.partition == Some(Partitioner::RoundRobin) {
+        " partition = \"round-robin\" adds many small requests; remove it unless your records have keys."
+    } else {
+        ""
+    };
     (rates.iter().sum::<f64>() >= HEAVY_RATE).then(|| {
         format!(
             "the load makes this search slow. To try more seeds in the same time, lower producer.{}.{key}. \
-             That can hide failures that need the load.",
+             That can hide failures that need the load.{spread}",
             busiest.name
         )
     })
@@ -85,7 +93,7 @@ pub struct Search {
 pub struct Fuzzer {
     /// With a budget, its seeds are only an upper limit.
     pub plan: Plan,
-    /// The wall time after which no new seed starts.
+    /// The wall time after which no new seed starts, and the classic sequences stop.
     pub budget: Option<Duration>,
     /// `false` with `--no-shrink`: examples are saved only as they were found.
     pub shrinks: bool,
@@ -146,6 +154,28 @@ impl Fuzzer {
             let open = (0..plan.cells()).map(|cell| parts.load(cell * campaigns + index));
             let mut open: Vec<_> = open.try_collect()?;
             let save = |open: &[_]| open.iter().try_for_each(|part| parts.save(part));
+
+            if let Some(budget) = budget.filter(|_| index == 0) {
+                for (cell, part) in open.iter_mut().enumerate() {
+                    part.finished.run_classics(
+                        plan,
+                        cell,
+                        parts.control,
+                        started.checked_add(budget),
+                    )?;
+                }
+                if !parts.control.is_stopped()
+                    && !open.iter().all(|part| part.finished.has_classics)
+                {
+                    save(&open)?;
+                    let mut results = self.results(parts)?;
+                    results.explain_missing_runs(
+                        "the budget ended during the classic faults; use a longer --budget",
+                    );
+                    return Ok(results);
+                }
+            }
+
             let (mut seeds, seeds_max) = (0, parts.runs(index).len());
             let mut deadline = Instant::now() + SAVE_INTERVAL;
             while !parts.control.is_stopped() {
@@ -222,8 +252,10 @@ impl Fuzzer {
             cell.worst_seed = worst
                 .and_then(|total| total.seed)
                 .unwrap_or(plan.seeds.first);
-            for check in gaps(plan, cell.cell, &totals) {
-                CheckTotal::new(check, plan.strict).add_to(&mut totals);
+            if cell.runs > 0 {
+                for check in gaps(plan, cell.cell, &totals) {
+                    CheckTotal::new(check, plan.strict).add_to(&mut totals);
+                }
             }
             results.add_cell(cell, totals);
         }
@@ -238,7 +270,17 @@ impl Fuzzer {
             examples,
             has_budget_left: self.budget.is_some(),
         });
-        let untested = results.untested(results.unchecked(), |_| DROPPED_BY_SEARCH.to_owned());
+
+        let scenario = &plan.scenario;
+        let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
+        let (replaced, dropped): (Vec<_>, Vec<_>) = results
+            .unchecked()
+            .partition(|expectation| has_own_faults && expectation.needs_own_faults());
+        let mut untested = results.untested(dropped.into_iter(), |_| DROPPED_BY_SEARCH.to_owned());
+        untested.extend(replaced.into_iter().map(|expectation| Check {
+            policy: Some(Policy::Replaced),
+            ..results.skipped(expectation, REPLACED.to_owned())
+        }));
         Ok(results.finish(self.budget.is_none().then(|| plan.runs()), untested))
     }
 }
@@ -259,10 +301,12 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
             .map(|kind| Check::not_tested(CheckId::FaultKind(*kind), "it never had an effect")),
     );
     for invariant in plan.scenario.invariants_under(plan.profile(cell)) {
-        gaps.push(Check::not_tested(
-            CheckId::Invariant(invariant.name),
-            "it names a fault that random faults have replaced",
-        ));
+        if invariant.names_a_fault() {
+            gaps.push(Check {
+                policy: Some(Policy::Replaced),
+                ..Check::not_tested(CheckId::Invariant(invariant.name), REPLACED)
+            });
+        }
     }
     if lacks(Property::AcknowledgedIsKept) {
         gaps.push(Check::not_tested(

@@ -148,6 +148,7 @@ impl<'a> Oracle<'a> {
         (self.control.progress)(&Progress {
             runs: RUNS_MAX.max(runs),
             runs_done: runs,
+            classics: None,
             budget: None,
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
             virtual_ns_done: virtual_ns,

@@ -3,7 +3,7 @@
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Results, Status, quoted,
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
@@ -29,7 +29,9 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
         Finding::shown_by(&totals[0].check).is_none() || totals[0].outcome == Outcome::Bug
     });
     let list = checks::list(results, &problems, quote);
-    let tally = checks::tally(results, Some(checks::HOW_TO_RESUME), quote);
+    // Unfinished classic sequences start again.
+    let advice = (results.runs_finished > 0).then_some(checks::HOW_TO_RESUME);
+    let tally = checks::tally(results, advice, quote);
     let findings = findings(results);
     let items = Block::items(findings.iter().map(|it| describe(results, it)));
     let notes = notes(results, &findings).into_iter().map(Block::Note);
@@ -389,6 +391,12 @@ fn coverage(results: &Results) -> Vec<Block> {
             "Random faults replaced the scenario's {faults}."
         )));
     }
+    let replaced = results
+        .checks
+        .iter()
+        .filter(|total| total.check.policy == Some(Policy::Replaced));
+    let names = replaced.map(|total| &total.check.name).unique();
+    blocks.extend(names.map(|name| Block::Text(format!("So \"{name}\" does not apply."))));
     blocks
 }
 

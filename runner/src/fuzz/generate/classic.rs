@@ -10,9 +10,9 @@ use isrlab_sim::spec::{self, ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
-use super::{Generator, Target};
+use super::{Generator, LENGTH_MAX, Target};
 use crate::panic::catch_panic;
-use crate::{Control, simulate};
+use crate::simulate;
 
 /// The time in which records are written before the first step.
 const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
@@ -36,15 +36,13 @@ pub(crate) enum Obstacle {
     Unsafe,
     #[error("it needs a longer fuzz.length.max")]
     DefaultLengthMax,
-    #[error("the duration is too short")]
-    Duration,
 }
 
 impl Obstacle {
     /// Whether it leaves a question open. The other obstacles follow from the cluster, or from a
     /// limit that the user chose for the search.
     pub(crate) fn is_inconclusive(&self) -> bool {
-        matches!(self, Obstacle::DefaultLengthMax | Obstacle::Duration)
+        matches!(self, Obstacle::DefaultLengthMax)
     }
 }
 
@@ -113,7 +111,7 @@ impl Generator {
     pub(crate) fn classics(
         &self,
         seed: u64,
-        control: Control<'_>,
+        keep_going: &dyn Fn() -> bool,
     ) -> Result<Vec<Sequence>, LoadError> {
         if self.has_random_cluster() {
             return Ok(Vec::new());
@@ -121,7 +119,7 @@ impl Generator {
         let list: List = toml::from_str(include_str!("classic.toml")).expect("the list is valid");
         let spec = self.base.cluster_spec(&self.profile)?;
         let seed = seed & i64::MAX as u64;
-        let aims = aims(&spec, &LastSends::of(&spec, seed, control));
+        let aims = aims(&spec, &LastSends::of(&spec, seed, keep_going));
         let target = self.target(&spec, None);
         let mut sequences = Vec::new();
         for Definition { name, steps } in list.sequence {
@@ -200,8 +198,6 @@ impl Generator {
                 return Err(chosen.unwrap_or(Obstacle::DefaultLengthMax));
             } else if !added.iter().all(|it| target.allows(it, &faults)) {
                 return Err(Obstacle::Unsafe);
-            } else if at >= window {
-                return Err(Obstacle::Duration);
             }
             faults.extend(added);
         }
@@ -231,13 +227,16 @@ fn first_step(producer: &ProducerSpec, spec: &ClusterSpec) -> SimDuration {
     SimDuration::from_secs(producer.arrivals.start().as_secs()) + WRITE_TIME.min(spec.duration / 4)
 }
 
-/// For each producer, the time of its first step, and the partition to which it is then writing.
-/// A sticky producer leaves its other partitions idle.
+/// For each producer, the time by which it has sent again after its first step, and the partition of its last send until then.
+/// A sticky or slow producer leaves its other partitions idle.
 struct LastSends(Vec<(SimDuration, Option<PartitionIndex>)>);
 
 impl LastSends {
-    fn of(spec: &ClusterSpec, seed: u64, control: Control<'_>) -> Self {
-        let times = spec.producers.iter().map(|it| first_step(it, spec));
+    fn of(spec: &ClusterSpec, seed: u64, keep_going: &dyn Fn() -> bool) -> Self {
+        let times = spec.producers.iter().map(|producer| {
+            let interval = SimDuration::from_nanos((1e9 / producer.arrivals.rate()) as u64);
+            first_step(producer, spec) + interval.min(LENGTH_MAX)
+        });
         let mut sends = LastSends(times.clone().map(|at| (at, None)).collect());
         let beginning = ClusterSpec {
             duration: times.max().unwrap_or_default().min(spec.duration),
@@ -246,7 +245,7 @@ impl LastSends {
             ..spec.clone()
         };
         // The sequence without a fault reports any error of this run.
-        let keep_going = &mut |_| !control.is_stopped();
+        let keep_going = &mut |_| keep_going();
         let _ = catch_panic(|| simulate(&beginning, seed, None, &mut sends, keep_going));
         sends
     }

@@ -253,7 +253,7 @@ impl Generator {
         self.has_random_cluster() && self.limits.kinds.is_empty()
     }
 
-    fn has_random_cluster(&self) -> bool {
+    pub(super) fn has_random_cluster(&self) -> bool {
         self.limits.random_cluster.unwrap_or(false)
     }
 

@@ -1,0 +1,130 @@
+//! Chooses the length of a run: it can end after the recovery, and gets more time if it ended before.
+
+use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::{self, Bytes, Partitioner, Producer, Rate, Settings};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Recovery;
+use isrlab_sim::spec::{Arrivals, ClusterSpec};
+use isrlab_sim::summary::MetricId::{CatchUpBytesLast, MirrorBacklogLast, ShareBacklogLast};
+use itertools::Itertools;
+
+use crate::{Cell, Run};
+
+/// One in this many seeds runs for its whole duration, to reach late timers such as leader balancing.
+const WHOLE_ONE_IN: u64 = 32;
+/// The duration of a run is doubled at most this often.
+const DOUBLINGS_MAX: u32 = 10;
+/// The time in which the final writes reach every partition.
+const FINAL_WRITE_TIME: SimDuration = SimDuration::from_secs(5);
+
+/// Lets the load of a run end once the cluster has recovered, unless it must last.
+///
+/// `index` is the position of the run's seed in its search, from 0.
+pub fn shorten(cell: &mut Cell, index: u64) {
+    let mut expectations = cell.scenario.expectations().iter();
+    cell.spec.ends_after_recovery = !(index + 1).is_multiple_of(WHOLE_ONE_IN)
+        && !expectations.any(|expectation| expectation.needs_whole_duration());
+}
+
+/// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.
+pub(super) fn has_steady_load(spec: &ClusterSpec) -> bool {
+    spec.producers
+        .iter()
+        .all(|producer| match producer.arrivals {
+            Arrivals::Constant {
+                first: start,
+                interval: gap,
+                until: None,
+            }
+            | Arrivals::Poisson {
+                start,
+                mean: gap,
+                until: None,
+            } => start <= SimTime::ZERO + gap,
+            _ => false,
+        })
+}
+
+/// Repeats one scenario with twice the duration, until its recovery is decided or more time does not help.
+#[derive(Default)]
+pub(super) struct Extension {
+    doublings: u32,
+    has_final_writes: bool,
+}
+
+impl Extension {
+    /// Returns the scenario to try after `run`, which is that of `cell`; `None` if `run` is the result.
+    ///
+    /// `shorter` is the attempt before `run`.
+    pub(super) fn next(
+        &mut self,
+        cell: &Cell,
+        run: &Run,
+        shorter: Option<&Run>,
+    ) -> Option<Scenario> {
+        use Recovery::*;
+        let recovery = run.summary.history.recovery;
+        let is_open = match recovery {
+            TooShort | FaultActive | CatchingUp | AtCapacity | AwaitingCommit => true,
+            NoFault | Held => !run.summary.cut_short.is_empty(),
+            ProducerFailing | Violated => false,
+        };
+        let needs_writes = recovery == AwaitingCommit && !self.has_final_writes;
+        let can_help = needs_writes || shorter.is_none_or(|shorter| has_gained(shorter, run));
+        if !is_open || !can_help || self.doublings == DOUBLINGS_MAX {
+            return None;
+        }
+
+        let mut file = cell.scenario.file().clone();
+        file.duration.0 = file.duration.0 * 2;
+        self.doublings += 1;
+        if needs_writes {
+            file.producers.extend(final_writers(cell));
+            self.has_final_writes = true;
+        }
+        // If the longer scenario is invalid, the shorter run reports its recovery as not tested.
+        cell.scenario.with_file(file).ok()
+    }
+}
+
+/// Whether replicas or readers are less far behind at the end of the `longer` run.
+fn has_gained(shorter: &Run, longer: &Run) -> bool {
+    let has_fallen = |backlog| longer.record.value(backlog) < shorter.record.value(backlog);
+
+    // Only the peak of the consumers' lag is known. It stays the same while they work it off.
+    let consumers = &longer.summary.consumers;
+    let is_consuming = consumers.caught_up_ns.is_none()
+        && consumers.lag_max <= shorter.summary.consumers.lag_max
+        && longer.summary.history.reads.read > shorter.summary.history.reads.read;
+
+    is_consuming
+        || [CatchUpBytesLast, MirrorBacklogLast, ShareBacklogLast]
+            .into_iter()
+            .any(has_fallen)
+}
+
+/// Returns a producer for each written topic. It sends a few records to each partition after the load of `cell`.
+///
+/// After a failed record, only a new commit shows recovery. A sticky producer may not return to that partition for hours.
+fn final_writers(cell: &Cell) -> impl Iterator<Item = Producer> {
+    let spec = &cell.spec;
+    let producers = cell.scenario.file().producers.iter();
+    let topics = producers.map(|producer| &producer.topic).unique();
+    topics.zip(1..).map(|(topic, number)| Producer {
+        name: format!("final-writes-{number}"),
+        topic: topic.clone(),
+        arrivals: Some(file::Arrivals {
+            rate: Some(Rate::Events(spec.partitions().count() as f64)),
+            first: Some(spec.duration.into()),
+            until: Some((spec.duration + FINAL_WRITE_TIME).into()),
+            ..file::Arrivals::default()
+        }),
+        partition: Some(Partitioner::RoundRobin),
+        record_bytes: Some(Bytes(1)),
+        // Its metadata is old, so it needs retries. Idempotent retries can trigger KAFKA-14359.
+        settings: Settings::default()
+            .with("retries", i32::MAX)
+            .with("enable.idempotence", false),
+        ..Producer::default()
+    })
+}
