@@ -251,9 +251,7 @@ fn the_suggested_larger_sends_carry_the_same_records() {
 
         let short = wide("2s", producer).with_overrides(&options).unwrap();
         let (_, summary) = run(&short.file().to_toml().unwrap());
-        // A producer that starts at 0 s also sends at exactly 2 s.
-        let acked = summary.records_acked;
-        assert!((40_000..=41_000).contains(&acked), "{acked}: {note}");
+        assert_eq!(summary.records_acked, 40_000, "{note}");
     }
 }
 
