@@ -91,8 +91,6 @@ struct Connection {
     forgotten: Vec<PartitionIndex>,
     /// When the latest response arrived.
     responded_at: SimTime,
-    /// The number of records in that response.
-    received: Offset,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -137,6 +135,8 @@ pub struct Consumer {
     id: u32,
     client: ClientProfile,
     pace: Pace,
+    /// When it will have processed all records so far. The responses of all brokers share its pace.
+    busy_until: SimTime,
     /// It sends no fetch before this time.
     start: SimTime,
     /// It sends no fetch until the next [`Consumer::poll`].
@@ -192,6 +192,7 @@ impl Consumer {
             id,
             client,
             pace,
+            busy_until: SimTime::ZERO,
             start: SimTime::ZERO,
             is_paused: pace == Pace::Polled,
             responses: 0,
@@ -286,13 +287,8 @@ impl Consumer {
         let Pace::PerRecord(time) = self.pace else {
             return 0;
         };
-        let left = self.connections.iter().filter_map(|it| {
-            let processed = (now - it.responded_at)
-                .as_nanos()
-                .checked_div(time.as_nanos())?;
-            Some((it.received - processed as Offset).max(0))
-        });
-        left.sum()
+        let left = self.busy_until - now;
+        left.as_nanos().div_ceil(time.as_nanos().max(1)) as Offset
     }
 
     /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
@@ -577,7 +573,6 @@ impl Consumer {
         let connection = &mut self.connections[broker];
         connection.state = ConnectionState::Idle;
         connection.responded_at = cx.now;
-        connection.received = records;
         if errors > 0 {
             self.refresh_metadata(cx);
         }
@@ -586,12 +581,10 @@ impl Consumer {
                 self.is_paused = true;
                 return Some(polled);
             }
-            Pace::PerRecord(time) if records > 0 && !time.is_zero() => self.set_timer(
-                broker,
-                ConsumerTimer::Poll,
-                cx.now + time * records as u64,
-                cx,
-            ),
+            Pace::PerRecord(time) if records > 0 && !time.is_zero() => {
+                self.busy_until = self.busy_until.max(cx.now) + time * records as u64;
+                self.set_timer(broker, ConsumerTimer::Poll, self.busy_until, cx);
+            }
             _ => self.fetch_or_connect(broker, cx),
         }
         None
