@@ -98,7 +98,7 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::Shutdown(id) => format!("the shutdown of broker {id} did not finish"),
         CutShort::Backlog(reader) => format!("{reader} did not catch up"),
         CutShort::GrowingBacklog(reader) => {
-            format!("{reader} was still falling behind when the load ended")
+            format!("{reader} was still falling behind when the load ended, so it may be too slow")
         }
         CutShort::Rising(metric) => format!("{metric} was still rising towards its limit"),
         CutShort::SilentBroker(id) => {

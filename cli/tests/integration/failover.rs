@@ -85,7 +85,7 @@ fn a_run_that_ends_just_after_a_cut_follows_its_records() {
     let text = lab.read("no-expectation.toml");
     let cluster = text.split("kind =").next().unwrap();
     let rest = "at = '10s'\nfor = '30s'\n[[expect]]\nthat = 'x'\nholds = 'records_lost == 0'";
-    for (peers, code) in [("2, 3, 'controller'", 1), ("2, 3", 0), ("'controller'", 3)] {
+    for (peers, code) in [("2, 3, 'controller'", 1), ("2, 3", 3), ("'controller'", 3)] {
         lab.write(
             "s.toml",
             format!("{cluster}kind = 'partition'\nfrom = 1\nto = [{peers}]\n{rest}"),

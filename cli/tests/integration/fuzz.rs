@@ -87,7 +87,8 @@ fn a_budget_ends_normally_and_names_its_seeds() {
 
 #[test]
 fn the_classic_faults_show_progress_and_stop_at_the_budget() {
-    let lab = lab_with("");
+    // This expectation keeps each run from ending early.
+    let lab = lab_with("[[expect]]\nthat = 'writes'\nholds = 'records_acked >= 1'");
     let search = "fuzz c.toml --budget 3s --duration 10h --set producer.p.rate=10000/s";
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_isrlab"));
     command
@@ -306,7 +307,7 @@ topic = [{ name = 'safe', replicas = [1, 2] }]\nproducer = [{ name = 'p', topic 
 #[test]
 fn a_cluster_survives_only_what_was_tested() {
     let lab = Lab::new();
-    let arrivals = "arrivals = { kind = 'constant', interval = '1s', until = '3s' }";
+    let arrivals = "arrivals = { kind = 'constant', interval = '1s', first = '0s', until = '3s' }";
     lab.write("c.toml", CLUSTER.replace("rate = \"2/s\"", arrivals));
     let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict --allow all";
     lab.run_line(search)

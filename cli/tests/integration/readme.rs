@@ -188,7 +188,13 @@ fn the_guides_to_scenarios_and_their_gate_work() {
     reader.follow("docs/guides/replay.md");
     // The limit on the lag alone would pass.
     let allow = "--allow=no record is skipped";
-    let lag_only = ["replay", "queue.toml", "--strict", allow];
+    let lag_only = [
+        "replay",
+        "queue.toml",
+        "--strict",
+        "--set=open.ended=true",
+        allow,
+    ];
     reader.lab.run(&lag_only).code(0);
     let gate = "isrlab replay gate.toml --properties server.properties --strict --junit gate.xml";
     for (min_isr, code) in [(1, 0), (3, 1)] {

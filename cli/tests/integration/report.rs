@@ -87,7 +87,7 @@ fn a_check_leaves_a_folder_and_its_report() {
     for (check, code) in checks.into_iter().zip([1, 0, 0, 1, 0]) {
         let mut args = vec!["check"];
         args.extend(check);
-        args.extend(["--out", "out"]);
+        args.extend(["--out", "out", "--force"]);
         let got = lab.run(&args).code(code).err_has("report.html");
         assert!(!got.out.is_empty(), "the answer is printed all the same");
         let manifest: serde_json::Value =
@@ -105,7 +105,7 @@ fn a_check_leaves_a_folder_and_its_report() {
                 "files",
             ],
         );
-        let command = args[..args.len() - 2].join(" ").replace(" --threads 2", "");
+        let command = args[..args.len() - 3].join(" ").replace(" --threads 2", "");
         assert_eq!(manifest["command"], format!("isrlab {command}"));
         for entry in manifest["files"].as_array().unwrap() {
             assert!(

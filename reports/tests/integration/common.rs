@@ -340,6 +340,10 @@ pub(crate) fn summary() -> RunSummary {
         fetches: 5_000,
         fetches_delayed: 10,
         history: Findings {
+            producers: vec![isrlab_sim::history::ProducerCounts {
+                offered: 2,
+                acknowledged: 2,
+            }],
             health,
             latency,
             ..Findings::default()

@@ -246,12 +246,12 @@ impl Attempt {
                     return Ok(None);
                 };
 
-                // A longer run could hide a violation.
+                // A longer run could hide a violation. A loss that the settings allow is only an effect of the faults.
                 let is_final = is_drawn
                     || latest
                         .checks
                         .iter()
-                        .any(|check| check.status == Status::Violated);
+                        .any(|check| check.outcome(false) >= Outcome::Failed);
                 let open = latest.run.as_ref().filter(|_| !is_final);
                 let Some(longer) =
                     open.and_then(|run| extension.next(&cell, run, shorter.as_ref()))

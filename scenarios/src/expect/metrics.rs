@@ -175,7 +175,7 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             Interval::exactly(scaled(value))
         }
-        Some(Reading::Unfinished { so_far_ns }) => Interval(i128::from(so_far_ns) + 1, INFINITY),
+        Some(Reading::Unfinished { so_far_ns }) => Interval(so_far_ns.into(), INFINITY),
         Some(Reading::Unacknowledged {
             measured_ns,
             counted_ns,
@@ -280,7 +280,7 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
             format!("{name} = {}", with_unit(value))
         }
         Some(Reading::Unfinished { so_far_ns }) => {
-            format!("{name} > {} (the run ended first)", time(so_far_ns))
+            format!("{name} >= {} (the run ended first)", time(so_far_ns))
         }
         Some(Reading::Unacknowledged { counted_ns, .. }) => {
             let records = summary.history.records;

@@ -32,7 +32,7 @@ pub struct CheckerConfig {
 pub struct FaultInfo {
     /// How long each occurrence is active; `None` for the rest of the run.
     pub length: Option<SimDuration>,
-    /// The ids of the brokers with which this fault would also hit a controller, in their process or rack.
+    /// The ids of the brokers that run a controller. For a fault of a rack with a controller, also that rack's brokers.
     pub controllers: Vec<i32>,
 }
 

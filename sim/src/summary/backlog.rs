@@ -126,8 +126,8 @@ impl Backlog {
 
     /// Adds a sample. `positions` reaches from the oldest unprocessed record to the end of the newest.
     fn add(&mut self, at: SimTime, records: i64, finished: u64, positions: Range<Offset>) {
-        // The records that an offset reset puts back begin to wait now. That does not excuse a reader that was behind.
-        if positions.start < self.oldest && !self.growth.is_behind() {
+        // The records that an offset reset puts back begin to wait now. That does not excuse a reader that was falling behind.
+        if positions.start < self.oldest && !self.is_falling_behind() {
             self.arrivals.clear();
         }
         self.oldest = positions.start;

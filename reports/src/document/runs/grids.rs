@@ -3,7 +3,7 @@
 //! The last key runs across, and the others down.
 
 use isrlab_runner::stats::wilson_interval;
-use isrlab_runner::{CellResult, HEADLINES, Outcome, Results, Statistic, Status};
+use isrlab_runner::{CellResult, CheckId, HEADLINES, Outcome, Results, Statistic, Status};
 use isrlab_sim::properties::Property;
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
@@ -97,15 +97,16 @@ fn main_grids(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Vec<Block>> {
 
 /// Returns the metrics of the failed expectations, and the removals if followers that kept up left the ISR.
 fn violated_metrics(results: &Results) -> Vec<Statistic> {
-    let is_violated = |name: &str| {
-        let mut checks = results.checks.iter().map(|it| &it.check);
-        checks.any(|it| it.name == name && it.status > Status::Held)
+    let is_violated = |id: CheckId| {
+        results
+            .about(id)
+            .any(|total| total.check.status > Status::Held)
     };
     let expectations = results.plan.scenario.expectations().iter();
     let failed = expectations
-        .filter(|it| is_violated(it.sentence()))
+        .filter(|expectation| is_violated(CheckId::Expectation(expectation.index())))
         .flat_map(|it| it.metrics());
-    let removals = is_violated(Property::StaysInIsr.name()).then_some(MetricId::IsrShrinks);
+    let removals = is_violated(Property::StaysInIsr.into()).then_some(MetricId::IsrShrinks);
     failed
         .map(|it| it.id)
         .chain(removals)

@@ -127,7 +127,7 @@ fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> St
         subject += " without fixes";
     }
     let mut checks = results.checks.iter().map(|it| &it.check);
-    if checks.any(|it| it.name == property && it.violation.is_some()) {
+    if checks.any(|check| check.is(violation.property) && check.violation.is_some()) {
         format!("{subject} also violates {property}. There the cause is {cause}.")
     } else {
         format!("{subject} violates {property} (cause: {cause}), but no real run did.")

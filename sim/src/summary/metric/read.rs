@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{MetricValue, Reading};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::TaskState;
-use crate::history::{LatencyQuantiles, TimeInState, Timelines};
+use crate::history::{LatencyQuantiles, Recovery, TimeInState, Timelines};
 use crate::protocol::TimeMs;
 use crate::summary::{
     Backlog, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary, RunSummary,
@@ -76,6 +76,16 @@ pub(super) fn outages(
         measure(&outages.observed),
         measure(&outages.with_missed()),
         outages.on_time_max,
+    )
+}
+
+/// The longest wait would have been as long as an outage that the load missed.
+pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
+    let outages = &summary.history.outages;
+    observed(
+        outages.wait_max,
+        outages.impaired.longest(),
+        SimDuration::ZERO,
     )
 }
 
@@ -159,7 +169,7 @@ fn end(summary: &RunSummary) -> SimTime {
 }
 
 /// The time from `since` until an event that did not happen.
-pub(super) fn never(summary: &RunSummary, since: SimTime) -> Option<Reading> {
+pub(super) fn unfinished_since(summary: &RunSummary, since: SimTime) -> Option<Reading> {
     unfinished((end(summary) - since).as_nanos())
 }
 
@@ -171,7 +181,7 @@ pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
     let health = &summary.history.health;
     match health.time_to_sync {
         Some(time) => nanos(time.as_nanos()),
-        None => never(summary, health.first_out_of_sync.unwrap_or(end(summary))),
+        None => unfinished_since(summary, health.first_out_of_sync.unwrap_or(end(summary))),
     }
 }
 
@@ -184,7 +194,7 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
     let so_far = history.recovery_time_min;
     match history.quiet_since {
         Some(since) => unfinished(so_far.max(end(summary) - since).as_nanos()),
-        None if so_far.is_zero() => None,
+        None if history.recovery == Recovery::NoFault => None,
         None => unfinished(so_far.as_nanos()),
     }
 }

@@ -59,7 +59,7 @@ metrics! {
         |s| count(s.replicas_left_at_end),
         "Replicas that left an ISR in the last second of the load.";
     IsrShrinkFirstMs, "isr_shrink_first_ms", Some("first removal"), Moment, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
-        |s| s.first_shrink.map_or(never(s, SimTime::ZERO), |at| nanos(at.as_nanos())),
+        |s| s.first_shrink.map_or(unfinished_since(s, SimTime::ZERO), |at| nanos(at.as_nanos())),
         "When the first replica was removed from an ISR.";
     IsrChangeLastMs, "isr_change_last_ms", None, Milliseconds, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| nanos(s.last_isr_change?.as_nanos()),
@@ -182,7 +182,7 @@ metrics! {
         |s| count(s.history.records.delayed),
         "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.";
     ProduceWaitMsMax, "produce_wait_ms_max", Some("longest wait"), Milliseconds, Max, Settled, Waits, Harm, APPLICATION_WAITED,
-        |s| nanos(s.history.outages.wait_max.as_nanos()),
+        longest_wait,
         "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.";
     ProduceStalledMs, "produce_stalled_ms", None, Milliseconds, Mean, Settled, Waits, Harm, WAITED,
         |s| outages(s, |it| it.cluster.total()),
@@ -459,7 +459,7 @@ metrics! {
     MirrorBacklogGrowthPerS, "mirror_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| total_rate(s.lag.mirrors().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
     MirrorBacklogGoneMs, "mirror_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |s| gone(s.lag.mirrors()).or(never(s, SimTime::ZERO)), BACKLOG_GONE_MS;
+        |s| gone(s.lag.mirrors()).or(unfinished_since(s, SimTime::ZERO)), BACKLOG_GONE_MS;
     MirrorThroughputPerS, "mirror_throughput_per_s", Some("mirrored per s"), PerSecond, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
         |s| total_rate(s.lag.mirrors().map(|it| it.backlog.throughput_per_s())), THROUGHPUT_PER_S;
     MirrorPartitionBacklogMax, "mirror_partition_backlog_max", None, Count, Max, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
@@ -473,7 +473,7 @@ metrics! {
     ShareBacklogGrowthPerS, "share_backlog_growth_per_s", None, PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| total_rate(s.lag.share_groups().map(|it| it.backlog.growth_per_s())), BACKLOG_GROWTH_PER_S;
     ShareBacklogGoneMs, "share_backlog_gone_ms", None, Milliseconds, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
-        |s| gone(s.lag.share_groups()).or(never(s, SimTime::ZERO)), BACKLOG_GONE_MS;
+        |s| gone(s.lag.share_groups()).or(unfinished_since(s, SimTime::ZERO)), BACKLOG_GONE_MS;
     ShareThroughputPerS, "share_throughput_per_s", Some("processed per s"), PerSecond, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| total_rate(s.lag.share_groups().map(|it| it.backlog.throughput_per_s())), THROUGHPUT_PER_S;
     SharePartitionBacklogMax, "share_partition_backlog_max", None, Count, Max, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
