@@ -548,6 +548,7 @@ fn writable_agrees_with_the_longest_outage() {
 }
 
 /// A cluster is healthy if it has no faults, and carries its load for longer than any of the durations.
+/// No reader may ever be behind: a run that ends in the first such period cannot know that it will end.
 #[test]
 fn a_healthy_cluster_passes_for_every_duration() {
     let cases = scenarios(|file| {
@@ -580,13 +581,18 @@ fn a_healthy_cluster_passes_for_every_duration() {
             IsrShrinks,
             MirrorTasksBehind,
             ShareGroupsBehind,
+            MirrorBacklogGoneMs,
+            ShareBacklogGoneMs,
         ];
         let is_healthy = harms
             .iter()
             .all(|id| id.metric().value(&whole).unwrap().as_f64() == 0.0);
         let (run, results) = replay(&with_keys(&case.0, &[("duration", &duration.to_string())]));
         let records = run.summary.at(ReadAt::EndOfLoad).history.records;
-        let (applies, objections) = (is_healthy && records.offered > 0, objections(&results));
+        let (applies, objections) = (
+            is_healthy && run.summary.history.outages.has_application_records,
+            objections(&results),
+        );
         prop_assert!(
             !applies || objections.is_empty(),
             "--duration {duration}: {objections:?}"
