@@ -57,7 +57,9 @@ pub mod event {
 
 /// An ISR rule in Rust, for [`Scenario::profile_with_rule`].
 pub mod rule {
-    pub use isrlab_sim::protocol::membership::{CaughtUp, FollowerView, IsrRule, LagLimits};
+    pub use isrlab_sim::protocol::membership::{
+        CaughtUp, FollowerView, IsrRule, LagLimits, RuleState,
+    };
     pub use isrlab_sim::protocol::{Offset, TimeMs};
 }
 

@@ -15,7 +15,7 @@ use syn::{Expr, ExprCall, Lit, UnOp};
 
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::suggest::{did_you_mean, excerpt};
+use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt};
 
 const SYNTAX: &str = "names, whole numbers, durations such as 500ms or 1.5s, true, false, parentheses, \
                       && || ! == != < <= > >= + - * /, min(a, b) and max(a, b)";
@@ -111,6 +111,9 @@ impl<Q: Quantity> Parser<'_, Q> {
             "," => Some("write a thousand as 1000 or 1_000"),
             "<" | "<=" | ">" | ">=" => {
                 Some("a comparison has two sides; write a < b && b < c for a range")
+            }
+            _ if part == "?" || words(self.text).any(|word| word == "if") => {
+                Some("there is no conditional; write (c && a) || (!c && b)")
             }
             "=" => Some("== compares two values"),
             _ if self.text[..range.start].trim_end().ends_with("not") => {
@@ -297,6 +300,11 @@ impl<Q: Quantity> Parser<'_, Q> {
                 }
                 (Unit::Rate, Unit::Number) | (Unit::Number, Unit::Rate) => {
                     Some("a rate needs a unit, as in 500/s")
+                }
+                (Unit::Records, Unit::Time) | (Unit::Time, Unit::Records)
+                    if matches!(operator, Operator::Multiply | Operator::Divide) =>
+                {
+                    Some(RULE_IN_RUST)
                 }
                 (_, divisor) if operator == Operator::Divide && divisor != Unit::Number => {
                     Some("a divisor is a plain number; write a * 100 <= b for a share")

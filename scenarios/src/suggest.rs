@@ -2,6 +2,9 @@
 
 use isrlab_sim::summary::Metric;
 
+/// The advice for a rule file that asks for state or rates.
+pub(crate) const RULE_IN_RUST: &str = "an ISR rule with state or rates must be written in Rust; cli/examples/rule.rs keeps a moving average for each follower";
+
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // Nobody misspells such a long name, and comparing it is slow.

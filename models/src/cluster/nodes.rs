@@ -193,7 +193,7 @@ impl Handlers {
         let mut races = Choices::default();
         let brokers = partition.hosts.iter().map(|&Host { broker: id, .. }| {
             let mut replica = Replica::new(PARTITION, id.index(), config, CLOCK_AT_START_MS);
-            if let Some(&state) = states.get(id.index()) {
+            if let Some(state) = states.get(id.index()).cloned() {
                 let first = Epochs {
                     leader: 0,
                     partition: 0,

@@ -26,7 +26,7 @@ fn observed(model: &Cluster, Action { step, next, .. }: &Action) -> String {
     let replicas = next.nodes.iter().map(|(_, broker)| {
         let replica = broker.replica(nodes::REPLICA);
         // The stored times of a follower leave out the fetches that skipped the partition.
-        let mut state = *replica.state();
+        let mut state = replica.state().clone();
         for slot in state.follower_slots() {
             let current = broker.follower(nodes::REPLICA, slot, &model.handlers.config);
             state.set_follower(slot, current);

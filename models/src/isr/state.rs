@@ -148,7 +148,7 @@ impl State {
 }
 
 /// A state in the protocol's own types.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expanded {
     /// Its offsets are in records, and its times in milliseconds.
     pub leader: Leader,

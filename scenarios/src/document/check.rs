@@ -17,7 +17,7 @@ use crate::file::{Mirror, NAME_PATTERN};
 use crate::kafka;
 use crate::schema::{KIND, SchemaNode, alternatives};
 use crate::source::Span;
-use crate::suggest::{did_you_mean, excerpt, quoted_list};
+use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, quoted_list};
 
 /// The parsed text of a value, which has its positions; `None` if a program has built the value.
 pub(super) type Parsed<'a> = Option<Spanned<DeValue<'a>>>;
@@ -282,6 +282,10 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
     {
         let help = format!("there is no table `{parent}` here; set `{key}`, or all of `{parent}`");
         return problem("unknown key").help(help);
+    }
+    if allowed.contains(&"joins") {
+        let help = did_you_mean(name, allowed.iter().copied());
+        return problem("unknown key").help(help.unwrap_or(RULE_IN_RUST.to_owned()));
     }
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));

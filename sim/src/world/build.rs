@@ -77,8 +77,8 @@ impl Cluster {
             for (slot, host) in hosts.iter().enumerate() {
                 let replica = Replica::new(partition, slot, &config, CLOCK_AT_START_MS);
                 replicas[host.broker].push(match states.get(slot) {
-                    Some(&(state, term)) => replica
-                        .with_state(state, term, partition_epochs, &mut arena.records)
+                    Some((state, term)) => replica
+                        .with_state(state.clone(), *term, partition_epochs, &mut arena.records)
                         .with_checkpoint(stored),
                     None => replica,
                 });

@@ -95,7 +95,9 @@ enum Refusal {
 
 impl Refusal {
     fn at(self, key: &str) -> CheckError {
-        CheckError::Unrepresentable(format!("{key}: {self}"))
+        CheckError::Unrepresentable(format!(
+            "{key}: {self}\n  help: `isrlab fuzz` and `isrlab replay` can test this expression"
+        ))
     }
 }
 

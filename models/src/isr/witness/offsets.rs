@@ -45,10 +45,10 @@ pub(super) fn concrete_run(
     let mut leader = expand_with(setting, start, |distance| {
         initial.get(&distance).map_or(UNKNOWN_OFFSET, offset)
     });
-    let mut run = vec![leader];
+    let mut run = vec![leader.clone()];
     for (&action, end) in actions.iter().zip(&ends) {
         leader = advance(setting, &leader, action, offset(end));
-        run.push(leader);
+        run.push(leader.clone());
     }
     Some(run)
 }

@@ -105,7 +105,7 @@ impl Schedule {
     pub(crate) fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
         let run = concrete_run(setting, start, actions).expect("the path is possible");
-        let expanded = run[0];
+        let expanded = &run[0];
         let mut base_offset = expanded.actual_leo[..followers]
             .iter()
             .fold(expanded.leader.high_watermark(), |a, &b| a.min(b));

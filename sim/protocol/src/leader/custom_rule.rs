@@ -2,7 +2,7 @@
 
 use super::{LeaderSettings, PartitionLeader};
 use crate::follower_state::{FetchObservation, FollowerState, FollowerTimers};
-use crate::membership::{CaughtUpRule, FollowerView, IsrRule};
+use crate::membership::{CaughtUpRule, FollowerView, IsrRule, RuleState};
 use crate::types::{ReplicaSlot, TimeMs, UNKNOWN_OFFSET};
 
 impl<const R: usize> PartitionLeader<R> {
@@ -53,6 +53,10 @@ impl<const R: usize> PartitionLeader<R> {
             },
             replicas,
             limits: settings.lag,
+            state: match &self.rule_states {
+                Some(states) => states[slot].map(f64::from_bits),
+                None => RuleState::default(),
+            },
         }
     }
 
@@ -68,10 +72,20 @@ impl<const R: usize> PartitionLeader<R> {
         let mut follower = self.followers[slot];
         let mut view = self.record_by_rule(rule, settings, slot, &mut follower, fetch);
         self.followers[slot] = follower;
+
+        let state = rule.next_state(&view);
         if rule.restarts_timer(&view) {
             self.timers[slot].restarted = fetch.now;
             view.timer = TimeMs::ZERO;
         }
+        if state != view.state {
+            let states = self
+                .rule_states
+                .get_or_insert_with(|| Box::new([Default::default(); R]));
+            states[slot] = state.map(f64::to_bits);
+            view.state = state;
+        }
+
         view.since_caught_up = follower.caught_up_age(fetch.now);
         !self.isr.contains(slot)
             && rule.joins(&view, self.admits(settings, fetch.offset, view.caught_up))

@@ -41,13 +41,13 @@ pub struct FetchEffect {
 }
 
 /// The replication state of one partition on one broker (`kafka.cluster.Partition`): the log
-/// offsets, the ISR and the state of each follower. `R` is the maximum number of replicas. It does
-/// not allocate.
+/// offsets, the ISR and the state of each follower. `R` is the maximum number of replicas. It
+/// allocates only for a custom rule that keeps state.
 ///
 /// A follower keeps this value too, because some versions carry follower state from one leadership
 /// into the next.
 // `repr(C)` keeps the hot fields in the same cache line as the first followers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[repr(C)]
 pub struct PartitionLeader<const R: usize> {
     log_end_offset: Offset,
@@ -67,6 +67,8 @@ pub struct PartitionLeader<const R: usize> {
     /// Replicas that a proposed change removes. They still count for the high watermark.
     leaving: ReplicaSet,
     timers: [FollowerTimers; R],
+    /// The bits of each [`RuleState`](crate::membership::RuleState); `None` while all are zero.
+    rule_states: Option<Box<[[u64; 4]; R]>>,
 }
 
 impl<const R: usize> PartitionLeader<R> {
@@ -296,6 +298,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.leading = true;
         if new_leader {
             self.timers = [FollowerTimers::started(now); R];
+            self.rule_states = None;
         }
         self.set_isr(isr, now);
         self.drop_proposal();

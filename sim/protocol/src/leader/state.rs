@@ -29,6 +29,7 @@ impl<const R: usize> PartitionLeader<R> {
             leading: false,
             followers: [FollowerState::created(now); R],
             timers: [FollowerTimers::started(now); R],
+            rule_states: None,
         }
     }
 

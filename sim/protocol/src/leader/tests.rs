@@ -166,3 +166,41 @@ fn the_maximal_isr_counts_joining_and_leaving_members() {
         );
     }
 }
+
+/// Counts the fetches of each follower, and admits it at its second.
+#[derive(Debug)]
+struct SecondFetch;
+
+impl IsrRule for SecondFetch {
+    fn name(&self) -> &str {
+        "second-fetch"
+    }
+
+    fn next_state(&self, follower: &FollowerView) -> crate::membership::RuleState {
+        [follower.state[0] + 1.0, 0.0, 0.0, 0.0]
+    }
+
+    fn joins(&self, follower: &FollowerView, _base: bool) -> bool {
+        follower.state[0] == 2.0
+    }
+}
+
+#[test]
+fn a_rule_keeps_state_for_each_follower_until_a_new_leader_starts() {
+    let mut settings = settings(IsrProfile::EqualLeo, 1);
+    settings.rules.custom = Some(&SecondFetch);
+    let mut leader = leader(&settings, 1);
+    let fetches =
+        |leader: &PartitionLeader<3>| [1, 2].map(|slot| leader.view(&settings, slot, NOW).state[0]);
+
+    let joined = [1, 2, 1].map(|slot| leader.fetch(&settings, slot, 0, NOW).joined);
+    assert_eq!(joined, [false, false, true]);
+
+    // Another epoch of the same leader keeps the state.
+    leader.become_leader(&settings, leader.isr(), NOW);
+    assert_eq!(fetches(&leader), [2.0, 1.0]);
+
+    leader.become_follower();
+    leader.become_leader(&settings, ReplicaSet::first(1), NOW);
+    assert_eq!(fetches(&leader), [0.0, 0.0]);
+}

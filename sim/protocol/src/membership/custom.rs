@@ -7,11 +7,14 @@ use std::panic::RefUnwindSafe;
 use super::{CaughtUp, LagLimits};
 use crate::types::{Offset, TimeMs};
 
+/// The numbers that an [`IsrRule`] keeps for one follower, such as a moving average. A new leader starts with zeros.
+pub type RuleState = [f64; 4];
+
 /// A leader's knowledge of one follower. Times are in milliseconds, or in ticks in a model.
 ///
-/// At a fetch, the times are those from before it. Only [`IsrRule::joins`] sees the new
-/// `since_caught_up` and `timer`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// At a fetch, the times and `state` are those from before it. Only [`IsrRule::joins`] sees the new
+/// `since_caught_up`, `timer` and `state`.
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct FollowerView {
     /// The offset of its latest fetch, which is its log end offset; −1 before its first fetch.
     pub offset: Offset,
@@ -47,6 +50,8 @@ pub struct FollowerView {
     pub replicas: usize,
     /// The configured limits of a follower's lag.
     pub limits: LagLimits,
+    /// The latest result of [`IsrRule::next_state`].
+    pub state: RuleState,
 }
 
 impl FollowerView {
@@ -72,6 +77,13 @@ pub trait IsrRule: Any + Debug + Send + Sync + RefUnwindSafe {
     /// Decides at each fetch whether [`FollowerView::timer`] starts again at 0.
     fn restarts_timer(&self, _follower: &FollowerView) -> bool {
         false
+    }
+
+    /// Returns the new [`FollowerView::state`] at each fetch.
+    ///
+    /// Use only `+`, `-`, `*`, `/` and `sqrt` if runs must have the same results on every platform.
+    fn next_state(&self, follower: &FollowerView) -> RuleState {
+        follower.state
     }
 
     /// Decides at each fetch of a follower outside the ISR whether it joins. The controller may still refuse.
@@ -101,7 +113,7 @@ pub trait IsrRule: Any + Debug + Send + Sync + RefUnwindSafe {
         TimeMs::ZERO
     }
 
-    /// Whether [`Self::caught_up`] reads no time, and the timer never restarts. Fetches can then
+    /// Whether [`Self::caught_up`] reads no time, and neither the timer nor the state ever changes. Fetches can then
     /// skip idle partitions (KIP-227), which is faster.
     fn fetch_ignores_time(&self) -> bool {
         false

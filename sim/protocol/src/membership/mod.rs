@@ -15,7 +15,7 @@ mod out_of_sync;
 mod reset;
 
 pub use caught_up::{CaughtUp, CaughtUpRule};
-pub use custom::{FollowerView, IsrRule};
+pub use custom::{FollowerView, IsrRule, RuleState};
 pub use expression_rule::{Clause, ClauseRule, ExpressionRule, RuleQuantity};
 pub(crate) use high_watermark::HighWatermarkRule;
 pub use join::JoinRule;
