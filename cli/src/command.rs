@@ -81,7 +81,18 @@ impl Cli {
             }
         }
         template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
-        let matches = command.help_template(template).try_get_matches();
+
+        // People write the names of tickets in capitals, and clap cannot ignore the case of a subcommand.
+        let mut arguments = Vec::from_iter(std::env::args_os());
+        if let [_, command, model, ..] = &mut arguments[..]
+            && (command == "check" || command == "explore")
+        {
+            model.make_ascii_lowercase();
+        }
+
+        let matches = command
+            .help_template(template)
+            .try_get_matches_from(arguments);
         let shows_help = matches.as_ref().is_err_and(|error| !error.use_stderr());
         if !shows_help {
             paths::invalidate_junit();

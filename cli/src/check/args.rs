@@ -33,6 +33,8 @@ Exit codes:
 pub(crate) enum Show {
     /// No counterexamples
     None,
+    /// Only the first counterexample, if the check fails
+    First,
     /// Only what is wrong in the final state
     Ends,
     /// Each step in a sentence

@@ -66,6 +66,12 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     request.threads = args.options.threads.map(usize::from);
     request.limits.interrupt = Some(interrupt::catch());
     let (name, common) = (args.check.name, &args.options);
+    if common.save.is_some() && !args.check.has_scenarios {
+        return Err(RunError::refused(
+            "--save: the simulator cannot replay this model; use --out DIR to write its counterexamples as text",
+        ));
+    }
+
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
         let manifest = Manifest::new(CommandKind::Check, name, command_line());
@@ -193,7 +199,7 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
 
 fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     let counterexamples = common.show.and_then(|show| match show {
-        Show::None => None,
+        Show::None | Show::First => None,
         Show::Ends => Some(Detail::Conclusion),
         Show::Story => Some(Detail::Story),
         Show::Steps => Some(Detail::Changes),
@@ -207,6 +213,7 @@ fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     CheckView {
         verbose: common.output.verbose,
         properties,
+        shows_first: common.show == Some(Show::First),
         counterexamples,
         counterexample_command,
     }

@@ -418,19 +418,22 @@ fn a_counterexample_reads_as_a_story() {
 
 #[test]
 fn a_counterexample_of_a_lag_is_shown_but_cannot_be_saved() {
-    let line = "mirror-lag --profile proposed-14112 --condition restart --save run.toml --property";
-    let (code, text, error) = run(&format!("{line} reaches-zero"));
+    let line = "mirror-lag --profile proposed-14112 --condition restart --property";
+    let (code, text, _) = run(&format!("{line} reaches-zero"));
     assert_eq!(code, 1, "{text}");
     assert!(
         text.contains("The lag is 1, but the backlog is 0."),
         "{text}"
     );
     assert!(!text.contains("The lag rose"), "{text}");
+
+    let (code, text, error) = run(&format!("{line} reaches-zero --save run.toml"));
+    assert_eq!((code, text.as_str()), (2, ""));
     assert!(
         error.contains("--save: the simulator cannot replay this model"),
         "{error}"
     );
-    let error = run(&format!("{line} never-negative")).2;
+    let error = run("isr --profile post-4485 --followers 1 --property g1 --save run.toml").2;
     assert!(
         error.contains("--save: there is no counterexample"),
         "{error}"
@@ -535,4 +538,9 @@ fn a_secondary_property_is_shown_on_request() {
 fn a_fault_does_not_excuse_a_formula_that_is_always_wrong() {
     let (code, out, _) = run("mirror-lag --rule end_offset-lro+1000 --condition gaps");
     assert_eq!(code, 1, "{out}");
+}
+
+#[test]
+fn the_name_of_a_ticket_may_have_capitals() {
+    assert_eq!(run("KAFKA-14112").1, run("mirror-lag").1);
 }

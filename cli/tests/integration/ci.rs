@@ -138,7 +138,7 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
         .env("PATH", path.unwrap())
         .env("REPLAY", "bad.toml\n\n'good.toml'\n$(touch injected)")
         .env("SWEEP", "good.toml --seeds 2")
-        .env("CHECK", "timestamps --records 1")
+        .env("CHECK", "mirror-lag --rule 'end_offset - lro'")
         .env("FUZZ", "good.toml --seeds 1 --no-shrink")
         .env("GITHUB_STEP_SUMMARY", lab.path("summary.md"))
         .env("GITHUB_ACTIONS", "true")
@@ -147,6 +147,10 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("::error file=bad.toml"));
     assert_eq!(lab.read("summary.md").matches("```text").count(), 6);
+    assert_eq!(
+        lab.read("summary.md").matches("Counterexample to").count(),
+        1
+    );
     assert!(!lab.path("injected").exists());
     assert_eq!(
         lab.names("isrlab-junit").join(" "),

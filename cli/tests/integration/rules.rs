@@ -1,6 +1,6 @@
 //! `--rule` in the commands that simulate.
 
-use crate::common::{Lab, SMALL};
+use crate::common::{Lab, SMALL, root};
 
 #[test]
 fn a_rule_runs_beside_the_scenarios_profiles_or_on_top_of_the_given_ones() {
@@ -145,4 +145,37 @@ fn a_release_selects_its_profile_in_options_and_files() {
     lab.run_line("isrlab replay s.toml --set compare=kafka-2.9.0")
         .code(2)
         .err_has("none covers");
+}
+
+#[test]
+fn a_rule_that_a_file_or_the_model_cannot_express_gets_advice() {
+    for (name, advice) in [
+        ("ewma", "cli/examples/rule.rs"),
+        ("throughput", "cli/examples/rule.rs"),
+        ("throughput2", "cli/examples/rule.rs"),
+        ("adaptive", "(c && a) || (!c && b)"),
+        ("gaining", "isrlab fuzz"),
+    ] {
+        let file = root().join(format!("scenarios/tests/new-users/{name}.toml"));
+        Lab::new()
+            .run(&["check", "isr", "--rule", file.to_str().unwrap()])
+            .code(2)
+            .err_has(advice);
+    }
+}
+
+#[test]
+fn a_part_that_was_never_tested_is_listed_once() {
+    let lab = Lab::new();
+    lab.write(
+        "r.toml",
+        include_str!("../../../scenarios/tests/new-users/hyst2.toml"),
+    );
+    let got = lab.run_line("isrlab check isr --rule r.toml --set rule.fast=5s --set min.insync.replicas=2 --gap 1 --followers 1 --allow all");
+    let text = crate::common::unwrapped(&got.out);
+    assert_eq!(
+        text.matches("comparison \"isr_size > min_isr\"").count(),
+        1,
+        "{text}"
+    );
 }

@@ -29,6 +29,8 @@ use crate::replay::{Replay, ReplayError};
 pub struct Check {
     /// The subcommand of `isrlab check`.
     pub name: &'static str,
+    /// Whether its counterexamples can become scenarios for the simulator.
+    pub has_scenarios: bool,
     /// A second name: that of the scenario which replays the same ticket, such as `kafka-4485`.
     pub alias: Option<&'static str>,
     /// The help text.

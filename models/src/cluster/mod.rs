@@ -54,6 +54,7 @@ const ALLOWED_LOSS: &str =
 
 pub(crate) static CHECK: Check = Check {
     name: "cluster",
+    has_scenarios: true,
     alias: None,
     about: "Does a small cluster keep its records through faults and late messages?",
     parameters: &[

@@ -27,6 +27,7 @@ pub use model::MirrorLag;
 
 pub(crate) static CHECK: Check = Check {
     name: "mirror-lag",
+    has_scenarios: false,
     alias: Some("kafka-14112"),
     about: "How should a mirror, which copies a topic, compute its lag? (KAFKA-14112)",
     parameters: &[

@@ -37,6 +37,7 @@ const ELECTIONS: &str = "The controller elects leaders from its own copy of the 
 
 pub(crate) static CHECK: Check = Check {
     name: "replication",
+    has_scenarios: false,
     alias: None,
     about: "Do committed records survive when followers truncate their logs?",
     parameters: &[

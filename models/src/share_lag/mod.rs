@@ -29,6 +29,7 @@ pub use model::{ShareAction, ShareLag};
 
 pub(crate) static CHECK: Check = Check {
     name: "share-lag",
+    has_scenarios: false,
     alias: Some("kip-1226"),
     about: "What is the lag of a share group, which finishes records in any order? (KIP-1226)",
     parameters: &[

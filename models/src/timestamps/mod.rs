@@ -23,6 +23,7 @@ use summary::summarize;
 
 pub(crate) static CHECK: Check = Check {
     name: "timestamps",
+    has_scenarios: false,
     alias: Some("kafka-3026"),
     about: "What does each timestamp policy guarantee if clocks are wrong? (KAFKA-3026)",
     parameters: &[

@@ -33,6 +33,8 @@ pub struct CheckView {
     pub verbose: bool,
     /// Show the first counterexample to each of these properties.
     pub properties: Vec<String>,
+    /// Without `properties`, show the first counterexample that fails the check.
+    pub shows_first: bool,
     /// Show all counterexamples at this level of detail; only those to `properties` if any are given.
     pub counterexamples: Option<Detail>,
     /// The command that shows the most important counterexample.
@@ -56,7 +58,9 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
     let stories = counterexample_texts(check, view)
         .into_iter()
         .map(|story| Section::new("", "", [story]));
-    let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
+    let shows_none = view.properties.is_empty()
+        && view.counterexamples.is_none()
+        && !(view.shows_first && check.fails());
     let next = view
         .counterexample_command
         .iter()
@@ -386,6 +390,10 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
     if view.properties.is_empty() && !check.fails() {
         // Only the user can judge whether a real cluster takes these steps.
         return check.unconfirmed().find_map(block).into_iter().collect();
+    }
+    if view.properties.is_empty() && view.shows_first {
+        let mut failures = check.selected_cells().filter(|result| result.fails);
+        return Vec::from_iter(failures.find_map(block));
     }
 
     let first = |name: &String| {

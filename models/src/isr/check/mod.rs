@@ -52,6 +52,7 @@ The other followers may always stop or be slow [default: diligent and returning]
 /// The parameters and the searches of `isrlab check isr`.
 pub static CHECK: Check = Check {
     name: "isr",
+    has_scenarios: true,
     alias: Some("kafka-4485"),
     about: "Does the leader keep the right followers in the ISR? (KAFKA-4485)",
     parameters: &[
