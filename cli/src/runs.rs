@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use clap::Args;
 use isrlab_reports::document;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, Identity, RunTables};
+use isrlab_reports::table::{EventFiles, Identity, RunTables, write_differences};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
     Cell, Control, ExitCode, Parts, Plan, Results, RunError, RunRecord, Sampling, Statistic, dask,
@@ -89,9 +89,14 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
             None => parts.run(&run_unobserved)?,
         }
         let tables = (folder.as_mut()).map(|it| RunTables::create(it, identity, None));
-        tabulate(&parts, tables.transpose()?, |records| {
+        let mut results = tabulate(&parts, tables.transpose()?, |records| {
             Results::of_sweep(&plan, records)
-        })
+        })?;
+        match &mut folder {
+            Some(folder) => write_differences(folder, &parts, &mut results)?,
+            None => results.compare(&parts, |_| Ok(()))?,
+        }
+        Ok::<_, RunError>(results)
     })?;
     let details = Details::default();
     run.report(folder, identity, results, &details, document::sweep)

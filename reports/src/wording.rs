@@ -1,5 +1,6 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
 
+use isrlab_runner::stats::Interval;
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
 use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
@@ -44,6 +45,48 @@ pub(crate) fn value(of: Statistic, value: f64) -> String {
         Some(Unit::Count | Unit::PerSecond) => human::count(value),
         None => human::share(value),
     }
+}
+
+/// Formats a mean and half the width of its interval in one unit: `13.6 ± 0.5 s`. A share is in percentage points.
+///
+/// Both get the decimals that show one digit of `margin`, or two if it begins with 1 or 2.
+pub(crate) fn with_margin(of: Statistic, mean: f64, margin: f64) -> String {
+    const DECIMALS_MAX: usize = 6;
+
+    let (size, unit) = match (
+        of.metric().map(|metric| metric.unit),
+        mean.abs().max(margin),
+    ) {
+        (Some(Unit::Moment | Unit::Milliseconds), 1e3..) => (1e3, " s"),
+        (Some(Unit::Moment | Unit::Milliseconds), _) => (1.0, " ms"),
+        (Some(Unit::Bytes), 1e6..) => (1e6, " MB"),
+        (Some(Unit::Bytes), _) => (1.0, " B"),
+        (Some(Unit::Count | Unit::PerSecond), _) => (1.0, ""),
+        (None, _) => (0.01, " points"),
+    };
+    let mean = mean / size;
+    let margin = margin / size;
+
+    let is_enough = |&decimals: &usize| margin * libm::exp10(decimals as f64) >= 3.0;
+    match (0..=DECIMALS_MAX).find(is_enough) {
+        None => human::trimmed(mean, DECIMALS_MAX) + unit,
+        Some(0) => format!(
+            "{} ± {}{unit}",
+            human::count(mean.round()),
+            human::count(margin.round())
+        ),
+        Some(decimals) => format!("{mean:.decimals$} ± {margin:.decimals$}{unit}"),
+    }
+}
+
+/// Formats a mean difference with its sign: `+1.2 ± 0.5 s`.
+pub(crate) fn difference(of: Statistic, mean: f64, interval: Option<Interval>) -> String {
+    let margin = interval.map_or(0.0, |interval| (interval.high - interval.low) / 2.0);
+    if mean == 0.0 && margin == 0.0 {
+        return "0".to_owned();
+    }
+    let sign = if mean > 0.0 { "+" } else { "" };
+    format!("{sign}{}", with_margin(of, mean, margin))
 }
 
 /// Names a check, whatever its status.

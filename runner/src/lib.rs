@@ -8,6 +8,7 @@
 
 mod check;
 mod check_id;
+mod comparison;
 mod control;
 pub mod dask;
 mod error;
@@ -35,6 +36,7 @@ mod unvalidated;
 
 pub use check::{Check, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Violation};
 pub use check_id::{CheckId, CheckKind, Fact};
+pub use comparison::Comparison;
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;
 pub use exit::ExitCode;

@@ -270,3 +270,31 @@ impl Parts<'_> {
         })
     }
 }
+
+/// Reads finished runs in any order. It keeps the last part that it has read.
+pub(crate) struct Reader<'a> {
+    parts: &'a Parts<'a>,
+    /// The runs of that part. `records` has the finished ones.
+    runs: Range<usize>,
+    records: Vec<RunRecord>,
+}
+
+impl<'a> Reader<'a> {
+    pub(crate) fn new(parts: &'a Parts<'a>) -> Self {
+        Reader {
+            parts,
+            runs: 0..0,
+            records: Vec::new(),
+        }
+    }
+
+    /// Returns `None` if the run has not finished.
+    pub(crate) fn get(&mut self, run: usize) -> Result<Option<&RunRecord>, RunError> {
+        if !self.runs.contains(&run) {
+            let (size, _) = Vec::<RunRecord>::sizes(self.parts.plan);
+            self.records = self.parts.load(run / size)?.finished;
+            self.runs = self.parts.runs(run / size);
+        }
+        Ok(self.records.get(run - self.runs.start))
+    }
+}

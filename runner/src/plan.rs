@@ -1,11 +1,13 @@
 //! The runs to do: a scenario under profiles, values and seeds.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::membership::IsrRule;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
@@ -23,6 +25,8 @@ pub(crate) const RUNS_MAX: usize = 1_000_000_000;
 ///
 /// A *point* is one value for each varied key. A *cell* is a point under one profile. A *run* is a cell
 /// with one seed. All three are numbered from 0.
+///
+/// Cells that differ only in keys that cannot affect their profile are one *combination*. Only the first of them has runs.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// Names the command in files and documents.
@@ -138,15 +142,106 @@ impl Plan {
         self.points().saturating_mul(self.profiles.len())
     }
 
-    /// The number of cells times the number of seeds. It saturates.
-    pub fn runs(&self) -> usize {
-        self.cells().saturating_mul(self.seeds.count as usize)
+    /// Whether a varied key can change the runs of a profile. A key of an ISR rule changes only the profiles with that rule.
+    pub fn affects(&self, axis: &Axis, profile: &Profile) -> bool {
+        let Some(path) = axis.key().strip_prefix("rule.") else {
+            return true;
+        };
+
+        // The key may omit the name of the only rule.
+        let is_only = self.scenario.file().rules.len() == 1;
+        let mut names = self.scenario.rules().iter().map(|own| own.rule.name());
+        let Some(name) = names.find(|name| is_only || path.starts_with(&format!("{name}."))) else {
+            return true;
+        };
+
+        // If no profile has the rule, all values run, and the results say that the key made no difference.
+        let has_rule = |profile: &Profile| {
+            profile
+                .custom_rule()
+                .is_some_and(|rule| rule.name() == name)
+        };
+        has_rule(profile) || !self.profiles.iter().any(has_rule)
     }
 
-    /// Returns the cell and the seed of a run.
+    /// The number of cells that have runs. It saturates.
+    pub fn combinations(&self) -> usize {
+        self.combinations_of(0..self.profiles.len(), &self.axes)
+    }
+
+    fn combinations_of(&self, profiles: impl Iterator<Item = usize>, axes: &[Axis]) -> usize {
+        let of_profile = |profile| {
+            axes.iter()
+                .filter(|axis| self.affects(axis, self.profile(profile)))
+                .map(|axis| axis.values().len())
+                .fold(1, usize::saturating_mul)
+        };
+        profiles.map(of_profile).fold(0, usize::saturating_add)
+    }
+
+    /// Returns the cell of the combination with this index.
+    fn combination(&self, mut index: usize) -> usize {
+        let mut profiles = Vec::from_iter(0..self.profiles.len());
+        let mut point = 0;
+        for (position, axis) in self.axes.iter().enumerate() {
+            let later = &self.axes[position + 1..];
+            point *= axis.values().len();
+
+            // All profiles run with the first value of a key. Only those that it affects run with the others.
+            let with_first = self.combinations_of(profiles.iter().copied(), later);
+            if let Some(rest) = index.checked_sub(with_first) {
+                profiles.retain(|&profile| self.affects(axis, self.profile(profile)));
+                let with_each = self.combinations_of(profiles.iter().copied(), later);
+                point += 1 + rest / with_each;
+                index = rest % with_each;
+            }
+        }
+        point * self.profiles.len() + profiles[index]
+    }
+
+    /// Returns the cell whose runs stand for `cell`. It has the first value of each key that cannot affect the profile.
+    pub fn source(&self, cell: usize) -> usize {
+        let mut point = 0;
+        for (axis, value) in self.point(cell) {
+            point *= axis.values().len();
+            if self.affects(axis, self.profile(cell)) {
+                point += value;
+            }
+        }
+        point * self.profiles.len() + cell % self.profiles.len()
+    }
+
+    /// The number of combinations times the number of seeds. It saturates.
+    pub fn runs(&self) -> usize {
+        self.combinations()
+            .saturating_mul(self.seeds.count as usize)
+    }
+
+    /// Returns the cell and the seed of a run, which must be below [`runs`](Self::runs).
     pub fn run(&self, run: usize) -> (usize, u64) {
         let seeds = self.seeds.count as usize;
-        (run / seeds, self.seeds.first + (run % seeds) as u64)
+        (
+            self.combination(run / seeds),
+            self.seeds.first + (run % seeds) as u64,
+        )
+    }
+
+    /// Returns the runs that stand for a cell, in the order of their seeds.
+    pub(crate) fn runs_of(&self, cell: usize) -> Range<usize> {
+        // Combinations are in the order of their cells, so a binary search finds the source.
+        let source = self.source(cell);
+        let mut candidates = 0..self.combinations();
+        while candidates.len() > 1 {
+            let middle = candidates.start.midpoint(candidates.end);
+            if self.combination(middle) <= source {
+                candidates.start = middle;
+            } else {
+                candidates.end = middle;
+            }
+        }
+
+        let seeds = self.seeds.count as usize;
+        candidates.start * seeds..candidates.end * seeds
     }
 
     /// Returns the profile of a cell. From cell to cell, profiles vary faster than any key.
@@ -165,11 +260,12 @@ impl Plan {
         point
     }
 
-    /// The values of a cell, `KEY=VALUE`.
+    /// The values of a cell that can affect its profile, `KEY=VALUE`.
     pub fn settings(&self, cell: usize) -> Vec<String> {
         let point = self.point(cell);
         point
             .iter()
+            .filter(|(axis, _)| self.affects(axis, self.profile(cell)))
             .map(|(axis, value)| format!("{}={}", axis.key(), axis.values()[*value].text()))
             .collect()
     }

@@ -9,8 +9,8 @@ use serde_json::json;
 use crate::fuzz::Search;
 use crate::stats::Moments;
 use crate::{
-    Check, CheckId, CheckKind, CheckTotal, Fact, HEADLINES, Outcome, Plan, RunRecord, Statistic,
-    Status,
+    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, HEADLINES, Outcome, Plan, RunRecord,
+    Statistic, Status,
 };
 
 /// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
@@ -28,6 +28,9 @@ pub struct Results {
     pub runs_finished: u64,
     /// The cells with a finished run, in order.
     pub cells: Vec<CellResult>,
+    /// In a sweep: each further profile against the first, in the order of the cells.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<Comparison>,
     /// The checks of each cell, and then those of the whole command. They alone decide the [`outcome`](Self::outcome).
     pub checks: Vec<CheckTotal>,
     /// The parts of the simulator that a run rests on, and that were not compared with real Kafka. A search lists none.
@@ -47,11 +50,14 @@ pub struct CellResult {
     pub cell: usize,
     /// The name of the profile.
     pub profile: String,
-    /// The value of each varied key.
+    /// The value of each varied key that can affect the profile.
     pub settings: BTreeMap<String, String>,
     /// The outcome of its checks. It is at least `Incomplete` if runs are missing. In a sweep it is
     /// at least `Skipped` if none of the scenario's expectations applies, or a varied key is unused.
     pub outcome: Outcome,
+    /// Whether a run was cut short, although the scenario does not mean to end that way.
+    #[serde(skip)]
+    pub is_cut_short: bool,
     /// The number of finished runs.
     pub runs: u64,
     /// The number of these whose outcome is `Failed` or `Bug`.
@@ -215,6 +221,7 @@ impl Results {
             command,
             runs_finished: 0,
             cells: Vec::new(),
+            differences: Vec::new(),
             checks: Vec::new(),
             not_validated: BTreeSet::new(),
             not_simulated: BTreeSet::new(),
@@ -231,6 +238,7 @@ impl Results {
         cell.profile = plan.profile(number).name().to_owned();
         let point = plan.point(number).into_iter();
         cell.settings = point
+            .filter(|(axis, _)| plan.affects(axis, plan.profile(number)))
             .map(|(axis, value)| {
                 (
                     axis.key().to_owned(),
@@ -250,14 +258,12 @@ impl Results {
             total.check.kind != CheckKind::Setting || (has_own_producers && total.runs >= cell.runs)
         });
         cell.outcome = Outcome::of(&totals);
+        cell.is_cut_short = totals.iter().any(|total| {
+            total.check.kind == CheckKind::Settling && total.outcome >= Outcome::Skipped
+        });
 
         let is_large = plan.cells() > FULL_CELLS_MAX;
-        if is_large {
-            let asked = plan.asked_metrics();
-            cell.metrics.retain(|it, _| {
-                asked.contains(it) || it.metric().is_none_or(|it| it.label.is_some())
-            });
-        }
+        trim_metrics(plan, &mut cell.metrics);
         // A property that one run violates has not held.
         let violated = totals
             .iter()
@@ -376,6 +382,13 @@ impl Results {
         self.checks.iter().filter(move |total| total.check.id == id)
     }
 
+    /// Returns the results that stand for a cell: those of its [source](Plan::source). `None` without a finished run.
+    pub fn cell(&self, number: usize) -> Option<&CellResult> {
+        let source = self.plan.source(number);
+        let index = self.cells.binary_search_by_key(&source, |cell| cell.cell);
+        index.ok().map(|index| &self.cells[index])
+    }
+
     /// Whether every run of the plan has finished.
     pub fn is_complete(&self) -> bool {
         self.runs_finished == self.plan.runs() as u64
@@ -395,6 +408,19 @@ impl Results {
                 worst
             }
         })
+    }
+}
+
+/// Removes the metrics that no summary shows, if the plan is large.
+pub(crate) fn trim_metrics<T>(plan: &Plan, metrics: &mut BTreeMap<Statistic, T>) {
+    if plan.cells() > FULL_CELLS_MAX {
+        let asked = plan.asked_metrics();
+        metrics.retain(|statistic, _| {
+            asked.contains(statistic)
+                || statistic
+                    .metric()
+                    .is_none_or(|metric| metric.label.is_some())
+        });
     }
 }
 

@@ -92,13 +92,14 @@ impl RunRecord {
 
     /// Returns each share as 0 or 1, and then each metric. It omits those without a value.
     pub fn values(&self) -> impl Iterator<Item = (Statistic, f64)> {
-        Statistic::all().filter_map(|statistic| {
-            let value = match statistic {
-                Statistic::Metric(id) => self.value(id)?,
-                Statistic::Share(share) => f64::from(self.value(share.metric)? > 0.0),
-            };
-            Some((statistic, value))
-        })
+        Statistic::all().filter_map(|statistic| Some((statistic, self.statistic(statistic)?)))
+    }
+
+    pub(crate) fn statistic(&self, statistic: Statistic) -> Option<f64> {
+        match statistic {
+            Statistic::Metric(id) => self.value(id),
+            Statistic::Share(share) => Some(f64::from(self.value(share.metric)? > 0.0)),
+        }
     }
 
     /// Returns the worst outcome of its checks, and at least `Passed`. `strict` is the option `--strict`.

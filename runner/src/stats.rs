@@ -96,6 +96,71 @@ impl Moments {
     }
 }
 
+/// The values of one metric in pairs of runs, in constant memory.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Pairs {
+    /// The values under the first profile.
+    pub baseline: Moments,
+    /// The values under the compared profile.
+    pub profile: Moments,
+    /// The profile's value minus the baseline's.
+    pub difference: Moments,
+}
+
+impl Pairs {
+    /// Adds a pair. Both values must be finite.
+    pub fn add(&mut self, baseline: f64, profile: f64) {
+        self.baseline.add(baseline);
+        self.profile.add(profile);
+        self.difference.add(profile - baseline);
+    }
+
+    /// Whether the values of any pair differ.
+    pub fn differ(&self) -> bool {
+        self.difference.min != 0.0 || self.difference.max != 0.0
+    }
+
+    /// The 95 % interval of the mean difference, as in a paired t-test; `None` with fewer than two pairs.
+    pub fn interval(&self) -> Option<Interval> {
+        self.difference.mean_interval()
+    }
+
+    /// Returns the side of 0 on which the interval lies.
+    pub fn direction(&self) -> Direction {
+        match self.interval() {
+            None => Direction::TooFewPairs,
+            Some(interval) if interval.high < 0.0 => Direction::Lower,
+            Some(interval) if interval.low > 0.0 => Direction::Higher,
+            Some(_) => Direction::Unclear,
+        }
+    }
+}
+
+/// How a metric under a profile compares with the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Direction {
+    /// The whole interval is below 0.
+    Lower,
+    /// The whole interval is above 0.
+    Higher,
+    /// The interval includes 0.
+    Unclear,
+    /// An interval needs two pairs.
+    TooFewPairs,
+}
+
+impl Direction {
+    /// Returns its words in all outputs.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Lower => "lower",
+            Self::Higher => "higher",
+            Self::Unclear => "no clear difference",
+            Self::TooFewPairs => "too few pairs",
+        }
+    }
+}
+
 /// The 97.5 % quantile of the standard normal distribution.
 const NORMAL_QUANTILE_975: f64 = 1.959_963_984_540_054;
 

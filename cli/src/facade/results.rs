@@ -28,9 +28,10 @@ impl Results {
     pub(crate) fn new(plan: &Plan, records: Vec<RunRecord>, mut notes: Vec<String>) -> Self {
         let Ok(totals) =
             isrlab_runner::Results::of::<Infallible>(plan, records.iter().cloned().map(Ok));
+        let cell = |number| totals.cell(number).expect("the cell has a run");
         let run = |record: RunRecord| Run {
-            profile: totals.cells[record.cell].profile.clone(),
-            settings: totals.cells[record.cell].settings.clone(),
+            profile: cell(record.cell).profile.clone(),
+            settings: cell(record.cell).settings.clone(),
             seed: record.seed,
             metrics: record.metrics,
             checks: record.checks,

@@ -57,6 +57,7 @@ mod settling;
 mod shrink;
 mod stories;
 mod sweep;
+mod sweep_differences;
 mod sweep_output;
 mod timers;
 mod timestamps;

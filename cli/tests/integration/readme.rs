@@ -131,7 +131,10 @@ fn the_examples_of_the_four_crates_work() {
 fn the_tutorial_works() {
     let mut reader = Reader::new(&[]);
     reader.follow("docs/tutorial.md");
-    reader.assert_drew("rates/lines-under_replicated_ms.svg", "docs/tutorial.svg");
+    reader.assert_drew(
+        "rates/differences-under_replicated_ms.svg",
+        "docs/tutorial.svg",
+    );
 }
 
 #[test]

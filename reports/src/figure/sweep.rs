@@ -1,8 +1,7 @@
 //! The figures of a sweep: a heat map over the last two varied keys, and lines over the last numeric one.
+//! With several profiles, the lines are the profiles and their differences from the first.
 //!
 //! A *cell* is one profile with one value of each varied key, over all seeds.
-
-use std::collections::BTreeMap;
 
 use isrlab_runner::{CellResult, CheckId, Results, Statistic};
 use isrlab_sim::summary::metric::Unit;
@@ -11,10 +10,10 @@ use itertools::Itertools;
 use super::chart::heat;
 use super::model::{
     ALL, ColourBar, Data, Figure, INK, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series, Span,
-    extent,
+    VERMILION, extent,
 };
 use super::scale::Scale;
-use crate::grid::{Estimate, Grid, Quantity, Region};
+use crate::grid::{ByPoint, Estimate, Grid, Quantity, Region};
 use crate::group::grouped;
 use crate::{human, wording};
 
@@ -27,16 +26,21 @@ const REGIONS: [(&str, &str); 3] = [
     ("flap (leave and rejoin)", "#e69f00"),
     ("leave and stay out", RED),
 ];
+const BEYOND_LIMIT: (&str, &str) = ("fails the expected limit", VERMILION);
 const NO_VALUE: (&str, &str) = ("no value", "#c9b99b");
 
-/// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells of each profile gets none.
+/// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells gets none.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     let own_point = (grid.keys.len() > 1).then(|| grid.own_point()).flatten();
     let own_point = own_point.as_deref();
     let figures = grid.metrics().into_iter().flat_map(|metric| {
         let format = |value| wording::value(metric, value);
         let plot = || MetricPlot::new(grid, metric, |cell| Estimate::of(cell, metric), &format);
-        [plot().heat_map(own_point), plot().lines()]
+        let lines = match grid.results.plan.profiles.len() {
+            1 => plot().lines(),
+            _ => plot().differences(),
+        };
+        [plot().heat_map(own_point), lines]
     });
     [regions(grid, own_point)]
         .into_iter()
@@ -95,7 +99,7 @@ struct ProfileGroup {
     /// Separated by commas.
     names: String,
     /// By the coordinates of the cell: the index of each key's value.
-    values: BTreeMap<Vec<usize>, Estimate>,
+    values: ByPoint<Estimate>,
     /// Whether the mean is the same in every cell.
     is_constant: bool,
 }
@@ -317,8 +321,10 @@ impl<'a> MetricPlot<'a> {
             ..self.figure("heat-map", panels, skipped)
         };
         let mut cells = figure.panels.iter().flat_map(|it| &it.rows[0].series);
-        if cells.clone().any(|it| it.colour == NO_VALUE.1) {
-            figure.legend.push(swatch(NO_VALUE));
+        for entry in [BEYOND_LIMIT, NO_VALUE] {
+            if cells.clone().any(|cell| cell.colour == entry.1) {
+                figure.legend.push(swatch(entry));
+            }
         }
         let marked = cells.find(|it| {
             matches!(
@@ -357,8 +363,12 @@ impl<'a> MetricPlot<'a> {
         let Some(value) = value else {
             return Series::new("", NO_VALUE.1, data("–".into(), false));
         };
-        let (colour, is_dark) = paint(value);
         let is_beyond = self.limits.iter().any(|it| value < it.0 || value > it.1);
+        let (colour, is_dark) = if is_beyond {
+            (BEYOND_LIMIT.1.to_owned(), true)
+        } else {
+            paint(value)
+        };
         let text = (self.format)(value) + if is_beyond { "*" } else { "" };
         Series::new("", &colour, data(text, is_dark))
     }
@@ -380,106 +390,210 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
-    /// Draws a panel for each profile group, with a line for each combination of the keys that are not on the x axis.
-    /// With one key, it draws one panel with a line for each group, if there are enough colours.
+    /// Draws the only profile, with a line for each combination of the keys that are not on the x axis.
     fn lines(mut self) -> Option<Figure> {
-        let mut other_keys = self.grid.keys.iter().collect_vec();
-        let axis = other_keys
-            .iter()
-            .position_max_by_key(|key| (key.values.len() > 1, key.numbers.is_some()))?;
-        let across = other_keys.remove(axis);
-        let order = across.ascending();
-        let (x, is_logarithmic) = positions(across);
-        if !other_keys.is_empty() {
-            // A note describes the constant groups.
-            self.groups.retain(|group| !group.is_constant);
-        }
-        let estimates = |group: &ProfileGroup, fixed: &[usize]| {
-            let at = |&value| group.at(&[&fixed[..axis], &[value], &fixed[axis..]]);
-            order.iter().map(at).collect_vec()
-        };
-        let (combinations, skipped) = combinations(other_keys.iter().copied());
-        // A line has its estimates in each panel, and a name. So its colour has one meaning in all panels.
-        let groups = || self.groups.iter();
-        let (legend_title, titles, lines) =
-            if other_keys.is_empty() && (2..=LINES.len()).contains(&self.groups.len()) {
-                let lines = groups().map(|it| (vec![estimates(it, &[])], it.names.clone()));
-                ("profile".to_owned(), vec![String::new()], grouped(lines))
-            } else {
-                let lines = combinations.iter().map(|fixed| {
-                    let values = other_keys.iter().zip(fixed);
-                    let name = values.map(|(key, &value)| &key.values[value]).join("; ");
-                    (groups().map(|it| estimates(it, fixed)).collect(), name)
-                });
-                let keys = other_keys.iter().map(|it| &it.title).join("; ");
-                (
-                    keys,
-                    groups().map(|it| it.names.clone()).collect(),
-                    grouped(lines),
-                )
-            };
-        let (lines, omitted) = spread(lines, LINES.len());
-        let omitted = (omitted + skipped) * titles.len();
-        let panels = titles.into_iter().enumerate().map(|(number, title)| {
-            let curves = lines
-                .iter()
-                .enumerate()
-                .flat_map(|(index, (estimates, names))| {
-                    let place = across.numbers.is_none().then_some((index, lines.len()));
-                    curve(
-                        human::listed(names),
-                        LINES[index],
-                        &x,
-                        &estimates[number],
-                        place,
-                    )
-                });
-            panel(title, self.row(curves))
+        let axis = XAxis::of(self.grid);
+        let group = self.groups.first()?;
+        let (combinations, skipped) = combinations(axis.other_keys.iter().copied());
+        let lines = combinations.iter().map(|fixed| {
+            let values = axis.other_keys.iter().zip(fixed);
+            let name = values.map(|(key, &value)| &key.values[value]).join("; ");
+            (axis.estimates(&group.values, fixed), name)
         });
-        let panels = panels.collect_vec();
-        // The legend has the lines in order, also if the first panel has no values for one.
-        let series = || panels.iter().flat_map(|it| &it.rows[0].series);
-        let legend = lines
+        let (lines, omitted) = spread(grouped(lines), LINES.len());
+
+        let curves = lines
             .iter()
-            .map(|it| human::listed(&it.1))
-            .filter(|name| !name.is_empty())
-            .filter_map(|name| series().find(|it| it.name == name).cloned())
-            .collect();
-        let has_intervals = self
-            .groups
-            .iter()
-            .flat_map(|it| it.values.values())
-            .any(|it| it.interval.is_some());
-        if omitted > 0 {
+            .enumerate()
+            .flat_map(|(index, (estimates, names))| {
+                axis.curve(human::listed(names), estimates, index, lines.len())
+            });
+        let panels = vec![panel(group.names.clone(), self.row(curves))];
+        if let omitted @ 1.. = omitted + skipped {
             self.notes
                 .push(format!("{omitted} more lines are in cells.csv."));
         }
-        let mut pairs = lines.iter().array_combinations();
-        if pairs.any(|[a, b]| a.0.iter().zip(&b.0).any(|(a, b)| a == b)) {
+        let legend_title = axis.other_keys.iter().map(|key| &key.title).join("; ");
+        Some(axis.finish(self.figure("lines", panels, 0), legend_title))
+    }
+
+    /// Draws a line for each profile, and below them their paired differences from the first.
+    /// Each combination of the keys that are not on the x axis has a panel.
+    fn differences(mut self) -> Option<Figure> {
+        let results = self.grid.results;
+        let profiles = &results.plan.profiles;
+        let mut values = vec![ByPoint::new(); profiles.len()];
+        let mut differences = values.clone();
+        for number in 0..results.plan.cells() {
+            if let Some(cell) = results.cell(number) {
+                values[number % profiles.len()]
+                    .insert(self.grid.point_of(number), Estimate::of(cell, self.metric));
+            }
+        }
+        for comparison in &results.differences {
+            let pairs = comparison.metric(self.metric);
+            let estimate = Estimate {
+                value: pairs.difference.mean(),
+                interval: pairs.interval(),
+            };
+            differences[comparison.cell % profiles.len()]
+                .insert(self.grid.point_of(comparison.cell), estimate);
+        }
+
+        // A replay has no comparisons, and no varied keys.
+        let differ = results
+            .differences
+            .iter()
+            .any(|comparison| comparison.metric(self.metric).differ());
+        if !differ && self.groups.is_empty() {
+            return None;
+        }
+
+        let axis = XAxis::of(self.grid);
+        let shown = profiles.len().min(LINES.len());
+        let title = format!(
+            "mean difference from {}, paired by seed",
+            profiles[0].name()
+        );
+        let (combinations, skipped) = combinations(axis.other_keys.iter().copied());
+        let panels = combinations.iter().map(|fixed| {
+            let curves = |lines: &[ByPoint<Estimate>]| {
+                Vec::from_iter((0..shown).flat_map(|index| {
+                    let estimates = axis.estimates(&lines[index], fixed);
+                    axis.curve(profiles[index].name().to_owned(), &estimates, index, shown)
+                }))
+            };
+
+            // The line at 0 has the colour of the baseline.
+            let mut series = vec![Series::new("", LINES[0].0, Data::Limit(0.0))];
+            series.extend(curves(&differences));
+            let below = Row {
+                height: 110.0,
+                ..Row::new(&title, self.scale(), series)
+            };
+
+            let settings = axis.other_keys.iter().zip(fixed);
+            let mut settings =
+                settings.map(|(key, &value)| format!("{} = {}", key.title, key.values[value]));
+            Panel {
+                title: settings.join(", "),
+                rows: vec![self.row(curves(&values).into_iter()), below],
+                ..Panel::default()
+            }
+        });
+        let panels = panels.collect();
+
+        // A constant profile has a line here, so it needs no note.
+        self.notes = vec!["differences.csv has the plotted differences.".into()];
+        if shown < profiles.len() {
             self.notes
+                .push(format!("Only the first {shown} profiles are drawn."));
+        }
+        Some(axis.finish(
+            self.figure("differences", panels, skipped),
+            "profile".into(),
+        ))
+    }
+}
+
+/// The x axis of a line chart. Without varied keys it has one category, which has no name.
+struct XAxis<'a> {
+    /// The key on the axis, after its position among all keys.
+    key: Option<(usize, &'a Quantity)>,
+    other_keys: Vec<&'a Quantity>,
+    /// The x of each value, in ascending order.
+    x: Vec<f64>,
+    is_logarithmic: bool,
+    has_categories: bool,
+}
+
+impl<'a> XAxis<'a> {
+    /// Prefers the last key that has several numbers.
+    fn of(grid: &'a Grid<'_>) -> Self {
+        let mut other_keys = grid.keys.iter().collect_vec();
+        let position = other_keys
+            .iter()
+            .position_max_by_key(|key| (key.values.len() > 1, key.numbers.is_some()));
+        let key = position.map(|position| (position, other_keys.remove(position)));
+        let (x, is_logarithmic) = key.map_or((vec![0.0], false), |(_, key)| positions(key));
+        XAxis {
+            key,
+            other_keys,
+            x,
+            is_logarithmic,
+            has_categories: key.is_none_or(|(_, key)| key.numbers.is_none()),
+        }
+    }
+
+    /// Returns the estimates along the axis. `fixed` has the index of a value of each other key.
+    fn estimates(&self, values: &ByPoint<Estimate>, fixed: &[usize]) -> Vec<Estimate> {
+        let at = |point: &[usize]| values.get(point).copied().unwrap_or_default();
+        let Some((position, key)) = self.key else {
+            return vec![at(&[])];
+        };
+        let (before, after) = fixed.split_at(position);
+        key.ascending()
+            .into_iter()
+            .map(|value| at(&[before, &[value], after].concat()))
+            .collect()
+    }
+
+    /// Returns the [`curve`] with this index, among `count` in its plot.
+    fn curve(
+        &self,
+        name: String,
+        estimates: &[Estimate],
+        index: usize,
+        count: usize,
+    ) -> [Series; 3] {
+        let place = self.has_categories.then_some((index, count));
+        curve(name, LINES[index], &self.x, estimates, place)
+    }
+
+    /// Adds the axis, the legend and the notes on lines to a figure.
+    fn finish(self, mut figure: Figure, legend_title: String) -> Figure {
+        let rows = || figure.panels.iter().flat_map(|panel| &panel.rows);
+        let series = || rows().flat_map(|row| &row.series);
+        let lines =
+            series().filter(|line| matches!(line.data, Data::Line { .. }) && !line.name.is_empty());
+        let legend = lines.unique_by(|line| &line.name).cloned().collect();
+
+        let are_equal = |[first, second]: [&Series; 2]| {
+            matches!(first.data, Data::Points(..)) && first.data == second.data
+        };
+        if rows().any(|row| row.series.iter().array_combinations().any(are_equal)) {
+            figure
+                .caption
                 .push("Some lines are equal, and cover each other.".into());
         }
-        if has_intervals {
-            self.notes
+        if series().any(|series| matches!(&series.data, Data::Intervals(bars) if !bars.is_empty()))
+        {
+            figure
+                .caption
                 .push("Error bars are 95 % confidence intervals.".into());
         }
-        let (x_title, labels) = across.axis(is_logarithmic);
-        let (first, last) = (*x.first()?, *x.last()?);
-        let padding = if last > first && across.numbers.is_some() {
+
+        let (x_title, labels) = match self.key {
+            Some((_, key)) => key.axis(self.is_logarithmic),
+            None => (String::new(), vec![String::new()]),
+        };
+        let first = self.x[0];
+        let last = self.x[self.x.len() - 1];
+        let padding = if last > first && !self.has_categories {
             (last - first) * 0.03
         } else {
             0.5
         };
-        Some(Figure {
-            x: Scale::Named(x.into_iter().zip(labels).collect()),
+        Figure {
+            x: Scale::Named(self.x.into_iter().zip(labels).collect()),
             x_title,
-            has_categories: across.numbers.is_none(),
+            has_categories: self.has_categories,
             legend,
             legend_title,
             x_range: (first - padding, last + padding),
-            columns: 2,
-            ..self.figure("lines", panels, 0)
-        })
+            columns: COLUMNS,
+            ..figure
+        }
     }
 }
 

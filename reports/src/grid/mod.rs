@@ -16,7 +16,7 @@ use crate::group::grouped;
 use crate::wording;
 
 /// A value for each point. A point has the index of a value of each varied key.
-type ByPoint<T> = BTreeMap<Vec<usize>, T>;
+pub(crate) type ByPoint<T> = BTreeMap<Vec<usize>, T>;
 
 /// Without `--plot`, metrics that differ between cells are added up to this number, or one less in a large grid.
 const METRICS_MAX: usize = 3;
@@ -48,15 +48,19 @@ impl Estimate {
     /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.
     pub(crate) fn text(self, metric: Statistic) -> String {
         let format = |value| wording::value(metric, value);
-        let interval = self.interval.filter(|it| it.low < it.high);
-        let interval = interval.map_or(String::new(), |it| {
-            if it.low == 0.0 || metric.is_share() {
-                format!(" ({} to {})", format(it.low), format(it.high))
-            } else {
-                format!(" ± {}", format((it.high - it.low) / 2.0))
+        let Some(value) = self.value else {
+            return "–".into();
+        };
+        match self
+            .interval
+            .filter(|interval| interval.low < interval.high)
+        {
+            None => format(value),
+            Some(Interval { low, high }) if low == 0.0 || metric.is_share() => {
+                format!("{} ({} to {})", format(value), format(low), format(high))
             }
-        });
-        self.value.map_or("–".into(), format) + &interval
+            Some(Interval { low, high }) => wording::with_margin(metric, value, (high - low) / 2.0),
+        }
     }
 }
 
@@ -89,12 +93,20 @@ impl<'a> Grid<'a> {
 
     /// Returns a cell's coordinates: for each varied key, the index of its value.
     pub(crate) fn point(&self, cell: &CellResult) -> Vec<usize> {
-        self.results
-            .plan
-            .point(cell.cell)
-            .into_iter()
-            .map(|(_, value)| value)
-            .collect()
+        self.point_of(cell.cell)
+    }
+
+    /// Returns the coordinates of the cell with this number.
+    pub(crate) fn point_of(&self, cell: usize) -> Vec<usize> {
+        let point = self.results.plan.point(cell);
+        point.into_iter().map(|(_, value)| value).collect()
+    }
+
+    /// Whether the runs of a cell stand for a value of a varied key. Both are indexes.
+    pub(crate) fn covers(&self, cell: &CellResult, key: usize, value: usize) -> bool {
+        let plan = &self.results.plan;
+        let (axis, own) = plan.point(cell.cell)[key];
+        own == value || !plan.affects(axis, plan.profile(cell.cell))
     }
 
     /// Returns a value for each point, once for each group of profiles whose values are equal.
@@ -102,8 +114,10 @@ impl<'a> Grid<'a> {
         &self,
         value: impl Fn(&CellResult) -> T,
     ) -> Vec<(ByPoint<T>, Vec<&'a str>)> {
-        let cells = self.results.cells.iter();
-        let points = cells.map(|cell| (&*cell.profile, (self.point(cell), value(cell))));
+        let points = (0..self.results.plan.cells()).filter_map(|number| {
+            let cell = self.results.cell(number)?;
+            Some((&*cell.profile, (self.point_of(number), value(cell))))
+        });
         grouped(
             grouped(points)
                 .into_iter()

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use isrlab_kafka::logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{Cell, Results, RunError, RunRecord, Statistic};
+use isrlab_runner::{Cell, Parts, Results, RunError, RunRecord, Statistic};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
 use itertools::Itertools;
@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::events::EventRow;
 use super::format::{Digits, Millis, Place, Table, writer};
 use super::plan::{Identity, identity_columns, omitted_columns};
-use super::results::{CellRow, CheckRow, MapRow, SummaryRow};
+use super::results::{CellRow, CheckRow, DifferenceRow, MapRow, SummaryRow};
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
 use crate::run_log::{RunDetails, observed};
@@ -291,6 +291,34 @@ pub fn write_checks(
     file.into_file()?.commit()
 }
 
+/// [Compares](Results::compare) the profiles of a sweep and writes `differences.csv`, if there are several.
+///
+/// # Errors
+/// If a part cannot be read, or the file cannot be written.
+pub fn write_differences(
+    folder: &mut Folder,
+    parts: &Parts<'_>,
+    results: &mut Results,
+) -> Result<(), RunError> {
+    if results.plan.profiles.len() < 2 {
+        return Ok(());
+    }
+    let plan = results.plan.clone();
+    let identity = Identity::by_cell(&plan);
+    let omitted = omitted_columns(&plan);
+    let mut file = CsvFile::with_header(folder, identity, &Table::of::<DifferenceRow>(), false)?;
+
+    results.compare(parts, |comparison| {
+        let fields = identity.fields_with_all_keys(comparison.cell);
+        let metrics = comparison.metrics.keys();
+        metrics
+            .filter(|metric| !omitted.iter().any(|name| name == metric.name()))
+            .sorted_by_key(|metric| metric.name())
+            .try_for_each(|&metric| file.push((&fields, DifferenceRow::new(comparison, metric))))
+    })?;
+    file.into_file()?.commit()
+}
+
 /// Writes `map.csv`, if the plan varies two or more keys.
 ///
 /// # Errors
@@ -316,7 +344,11 @@ pub fn write_map(folder: &mut Folder, results: &Results) -> Result<(), RunError>
         let point = grid.point(cell);
         let row = MapRow {
             region: Region::of(cell).filter(|_| grid.has_regions()),
-            marked: own_point.as_ref() == Some(&point),
+            marked: own_point.as_ref().is_some_and(|own| {
+                own.iter()
+                    .enumerate()
+                    .all(|(key, &value)| grid.covers(cell, key, value))
+            }),
         };
         let values = grid
             .keys

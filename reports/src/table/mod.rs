@@ -13,6 +13,6 @@ mod reference;
 mod results;
 mod run;
 
-pub use files::{EventFiles, RunTables, logs_tables, write_checks, write_map};
+pub use files::{EventFiles, RunTables, logs_tables, write_checks, write_differences, write_map};
 pub use plan::Identity;
 pub use reference::output_reference;

@@ -36,7 +36,23 @@ impl<'a> Identity<'a> {
     }
 
     /// Returns the values of the [`identity_columns`] of a run, a cell, or the whole command.
+    /// A key that cannot affect the profile is empty.
     pub(super) fn fields(self, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
+        let profile = self.plan.profile(cell.unwrap_or(0));
+        self.fields_with(cell, seed, |axis| self.plan.affects(axis, profile))
+    }
+
+    /// Returns the values of the [`identity_columns`] of a comparison, in which a key may affect either profile.
+    pub(super) fn fields_with_all_keys(self, cell: usize) -> Vec<String> {
+        self.fields_with(Some(cell), None, |_| true)
+    }
+
+    fn fields_with(
+        self,
+        cell: Option<usize>,
+        seed: Option<u64>,
+        has_value: impl Fn(&Axis) -> bool,
+    ) -> Vec<String> {
         let plan = self.plan;
         let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
             text_field(cell.map_or("", |_| text))
@@ -47,12 +63,11 @@ impl<'a> Identity<'a> {
         ];
         fields.extend(seed.map(|seed| seed.to_string()));
         if self.axes.is_some() {
-            fields.insert(0, of_cell(&number.to_string()));
-            fields.extend(
-                plan.point(number)
-                    .iter()
-                    .map(|(axis, value)| of_cell(axis.values()[*value].in_column())),
-            );
+            fields.insert(0, of_cell(&plan.source(number).to_string()));
+            for (axis, value) in plan.point(number) {
+                let text = axis.values()[value].in_column();
+                fields.push(of_cell(if has_value(axis) { text } else { "" }));
+            }
         }
         fields
     }

@@ -7,7 +7,7 @@ use itertools::Itertools;
 
 use super::events::kinds;
 use super::format::Table;
-use super::results::{CellRow, CheckRow, MapRow, SummaryRow};
+use super::results::{CellRow, CheckRow, DifferenceRow, MapRow, SummaryRow};
 use super::run::tables;
 
 const INTRODUCTION: &str = "\
@@ -18,12 +18,14 @@ const INTRODUCTION: &str = "\
 isrlab writes its results as CSV files. Start with `summary.csv`, which has one row of [metrics](#metrics) for each run.
 To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv`, `cells.csv` and `map.csv`, and `fuzz` only `checks.csv`.
+`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv`, `cells.csv`, `differences.csv` and `map.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that a spreadsheet would run as a formula gets an apostrophe before it.
 
 Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds a column for each varied key.
-Its column `cell` numbers the combinations of a profile and those values.
+The name ends with the unit (`_ms`, `_bytes` or `_per_s`) unless the key has it: `--vary rule.calm=5s,10s` gives `rule.calm_ms`.
+A rule's parameter is empty under a profile without that rule, except in `differences.csv`.
+The column `cell` numbers the combinations of a profile and those values.
 
 ## Existing files
 
@@ -77,6 +79,7 @@ pub fn output_reference() -> String {
     let results = [
         Table::of::<SummaryRow>(),
         Table::of::<CheckRow<'_>>(),
+        Table::of::<DifferenceRow>(),
         Table::of::<MapRow>(),
         Table::of::<CellRow>(),
     ];

@@ -1,7 +1,7 @@
 //! The tables of finished runs: their metrics, statistics over the seeds, and checks.
 
 use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunRecord, Statistic, Status};
+use isrlab_runner::{CheckKind, CheckTotal, Comparison, Outcome, RunRecord, Statistic, Status};
 use isrlab_sim::summary::{METRICS, MetricValue};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -165,6 +165,51 @@ impl CellRow {
             max: moments.max().map(Digits),
             interval_low: moments.interval(metric).map(|it| Digits(it.low)),
             interval_high: moments.interval(metric).map(|it| Digits(it.high)),
+        }
+    }
+}
+
+/// One row [compares](../guides/sweep.md#compare-profiles) one metric under a profile with the baseline, for one value of each varied key.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "differences")]
+pub(crate) struct DifferenceRow {
+    /// The first profile of the sweep.
+    baseline: String,
+    /// As in `cells.csv`.
+    metric: &'static str,
+    /// As in `cells.csv`.
+    unit: &'static str,
+    /// Seeds with which both profiles have a value. The next columns use only these.
+    pairs: u64,
+    /// The mean under each of the two profiles.
+    baseline_mean: Option<Digits>,
+    /// The mean under each of the two profiles.
+    profile_mean: Option<Digits>,
+    /// `profile_mean` minus `baseline_mean`.
+    difference: Option<Digits>,
+    /// The 95 % interval of the difference, as in a paired t-test. It needs two pairs.
+    interval_low: Option<Digits>,
+    /// The 95 % interval of the difference, as in a paired t-test. It needs two pairs.
+    interval_high: Option<Digits>,
+    /// `lower`, `higher`, `no clear difference` if the interval includes 0, or `too few pairs`.
+    result: &'static str,
+}
+
+impl DifferenceRow {
+    pub(crate) fn new(comparison: &Comparison, metric: Statistic) -> Self {
+        let pairs = comparison.metric(metric);
+        let interval = pairs.interval();
+        DifferenceRow {
+            baseline: text_field(&comparison.baseline),
+            metric: metric.name(),
+            unit: unit(metric),
+            pairs: pairs.difference.count(),
+            baseline_mean: pairs.baseline.mean().map(Digits),
+            profile_mean: pairs.profile.mean().map(Digits),
+            difference: pairs.difference.mean().map(Digits),
+            interval_low: interval.map(|interval| Digits(interval.low)),
+            interval_high: interval.map(|interval| Digits(interval.high)),
+            result: pairs.direction().name(),
         }
     }
 }

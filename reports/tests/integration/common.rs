@@ -7,7 +7,9 @@ use std::sync::atomic::AtomicBool;
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, Identity, RunTables, write_checks, write_map};
+use isrlab_reports::table::{
+    EventFiles, Identity, RunTables, write_checks, write_differences, write_map,
+};
 use isrlab_runner::folder::{CommandKind, Folder, Manifest, Replace};
 use isrlab_runner::{
     Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
@@ -185,7 +187,9 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     let results = if is_replay {
         Results::of(plan, records).unwrap()
     } else {
-        Results::of_sweep(plan, records).unwrap()
+        let mut results = Results::of_sweep(plan, records).unwrap();
+        write_differences(&mut folder, &parts, &mut results).unwrap();
+        results
     };
     tables.commit().unwrap();
     write_checks(&mut folder, identity, &results).unwrap();

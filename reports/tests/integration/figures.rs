@@ -250,6 +250,7 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
         // The highest rate is in the top row.
         let mean = means[(2.0 * at.1 + at.0) as usize];
         assert_eq!((*value, text.ends_with('*')), (Some(mean), mean > 400.0));
+        assert_eq!(series.colour == "#d55e00", mean > 400.0);
     }
     let plotted = report.rows("map.csv");
     let column = |name| Vec::from_iter(plotted.iter().filter_map(|it| number(it, name)));
@@ -328,9 +329,9 @@ fn the_regions_grow_upwards_equal_their_table_and_mark_the_scenario() {
     }
 }
 
-/// The lines for 1 ms and 2 ms are equal only in the left panel.
+/// The profiles differ only with a backoff of 1 ms.
 #[test]
-fn all_panels_of_lines_have_the_same_styles_and_one_legend() {
+fn the_profiles_share_each_panel_with_their_differences() {
     let mut plan = plan_of(crate::common::DEMO, "demo", &["pre-4485", "post-4485"], 1);
     plan.plots = vec!["records_appended".parse().unwrap()];
     let keys = [
@@ -349,8 +350,8 @@ fn all_panels_of_lines_have_the_same_styles_and_one_legend() {
             * settings.replica_fetch_backoff.as_millis().max(least);
         summary
     });
-    let svg = report.read("lines-records_appended.svg");
-    for text in [">replica.fetch.backoff.ms:<", ">3 ms<"] {
+    let svg = report.read("differences-records_appended.svg");
+    for text in [">profile:<", ">post-4485<"] {
         assert_eq!(svg.matches(text).count(), 1, "{text}");
     }
     let styles = |panel: &Panel| {
@@ -359,10 +360,70 @@ fn all_panels_of_lines_have_the_same_styles_and_one_legend() {
             _ => None,
         }))
     };
-    let [left, right] = panels(&report, "lines-records_appended") else {
-        panic!("each profile has a panel")
+    let [left, _, right] = panels(&report, "differences-records_appended") else {
+        panic!("each backoff has a panel")
     };
     assert_eq!(styles(left), styles(right));
+    assert_eq!(styles(left).len(), 2);
+    assert_eq!(
+        points(&left.rows[1], "post-4485"),
+        [(5e3, -5.0), (6e3, -6.0)]
+    );
+}
+
+/// The intervals are `scipy.stats.ttest_rel(values, BASELINE).confidence_interval()` of SciPy 1.17.1.
+/// The seeds vary far more than the profiles, so an unpaired test would find no difference.
+#[test]
+fn the_differences_in_table_text_and_figure_are_those_of_scipy() {
+    const BASELINE: [u64; 6] = [100, 250, 170, 400, 320, 90];
+    for (values, low, high, text) in [
+        (
+            [96, 241, 168, 391, 317, 83],
+            -8.895_565,
+            -2.437_768,
+            ["-6 ± 3", ">lower<"],
+        ),
+        (
+            [100, 250, 170, 400, 320, 99],
+            -2.355_873,
+            5.355_873,
+            ["+2 ± 4", ">no clear difference<"],
+        ),
+        (
+            [103, 251, 178, 404, 322, 97],
+            1.242_022,
+            7.091_312,
+            ["+4.2 ± 2.9", ">higher<"],
+        ),
+    ] {
+        let mut plan = plan_of(crate::common::DEMO, "demo", &["pre-4485", "post-4485"], 6);
+        plan.plots = vec!["records_appended".parse().unwrap()];
+        let report = scripted(&varied(plan, &[]), |spec, seed, _| {
+            let values = if spec.profile.name() == "pre-4485" {
+                BASELINE
+            } else {
+                values
+            };
+            let mut summary = summary();
+            summary.records_appended = values[seed as usize % 6];
+            summary
+        });
+        let is_right = |from: f64, to: f64| (from - low).abs() < 1e-5 && (to - high).abs() < 1e-5;
+
+        let table = report.rows("differences.csv");
+        let row = select(&table, &[("metric", "records_appended")])[0];
+        let end = |name| number(row, name).unwrap();
+        assert!(
+            is_right(end("interval_low"), end("interval_high")),
+            "{row:?}"
+        );
+        crate::common::assert_has(&report.document.page(), &text);
+
+        let drawn = &panels(&report, "differences-records_appended")[0].rows[1];
+        assert!(drawn.series.iter().any(|series| {
+            matches!(&series.data, Data::Intervals(bars) if bars.iter().any(|bar| is_right(bar.1, bar.2)))
+        }));
+    }
 }
 
 #[test]

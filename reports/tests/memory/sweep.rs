@@ -5,9 +5,9 @@ use isrlab_sim::summary::RunSummary;
 use crate::common::{plan, scripted, summary, varied};
 use crate::{EXCLUSIVE, allocator};
 
-/// The peak of additional memory, in bytes, for one cell with this many runs.
-fn peak(seeds: u64) -> usize {
-    let plan = varied(plan(&["kafka-4.4"], seeds), &[]);
+/// The peak of additional memory, in bytes, for a comparison of two profiles in this many runs.
+fn peak(runs: u64) -> usize {
+    let plan = varied(plan(&["kafka-3.9", "kafka-4.4"], runs / 2), &[]);
     // Each seed has another value.
     let (report, peak) = allocator::peak_of(|| {
         scripted(&plan, |_, seed, _| RunSummary {
@@ -15,7 +15,7 @@ fn peak(seeds: u64) -> usize {
             ..summary()
         })
     });
-    assert_eq!(report.results.runs_finished, seeds);
+    assert_eq!(report.results.runs_finished, runs);
     peak
 }
 

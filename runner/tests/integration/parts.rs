@@ -1,5 +1,6 @@
 //! Threads, interrupts and errors at exact moments. `cli/tests/integration/parts.rs` tests the commands.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -55,7 +56,20 @@ fn an_interrupted_plan_repeats_no_run() {
             }))
         });
         ran.unwrap();
-        let results = Results::of(&plan, parts.records()).unwrap();
+        let mut results = Results::of(&plan, parts.records()).unwrap();
+
+        // Only the seeds that both profiles have finished form pairs.
+        results.compare(&parts, |_| Ok(())).unwrap();
+        let seeds = Vec::from_iter(parts.records().map(|record| record.unwrap().seed));
+        let repeated = seeds.len() - BTreeSet::from_iter(&seeds).len();
+        let pairs = results.differences.first().map_or(0, |comparison| {
+            comparison
+                .metric(isrlab_runner::Statistic::SHRUNK)
+                .difference
+                .count()
+        });
+        assert_eq!(pairs, repeated as u64);
+
         assert_eq!(results.runs_finished, runs.load(Relaxed) as u64);
         let code = if stop_at < plan.runs() {
             ExitCode::Inconclusive

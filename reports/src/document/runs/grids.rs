@@ -9,8 +9,8 @@ use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Section, TableBuilder};
-use crate::grid::{Estimate, Grid, Quantity};
-use crate::human::{count, counted, listed, share};
+use crate::grid::{Estimate, Grid};
+use crate::human::{count, counted, listed, plural, share};
 use crate::wording;
 
 /// With fewer seeds, Wilson's upper limit is below the exact one.
@@ -123,6 +123,7 @@ fn result(cell: &CellResult) -> String {
         }
         Outcome::Failed | Outcome::Bug => "✗".to_owned(),
         Outcome::Incomplete | Outcome::NothingRan => "?".to_owned(),
+        Outcome::Skipped if cell.is_cut_short => format!("cut short{loss}"),
         Outcome::Skipped => format!("untested{loss}"),
         Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated => format!("pass{loss}"),
     }
@@ -243,65 +244,76 @@ fn outcomes(grid: &Grid<'_>) -> Vec<Block> {
     blocks
 }
 
-/// Returns a table for each group of profiles with equal texts, or a sentence if all its cells are equal.
-/// With one key, the groups are the rows of one table.
+/// Returns one table for all profiles. Those with equal texts share their rows, and a sentence replaces rows that are all equal.
 fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) -> Vec<Block> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
     let groups = grid.by_profile(text);
-    let mut blocks = vec![Block::Note(format!("{title}:"))];
+    let mut sentences = Vec::new();
+    let mut rows = Vec::new();
+    let mut combinations = 0;
+
+    // With one key a profile has only one row, which stays unless all profiles are equal.
     for groups in groups.chunk_by(|_, _| down.is_empty()) {
-        let profiles = listed(groups.iter().flat_map(|(_, profiles)| profiles));
         let mut texts = groups.iter().flat_map(|(texts, _)| texts.values());
         if let Ok(text) = texts.all_equal_value()
             && grid.results.is_complete()
         {
-            blocks.push(Block::Text(format!(
+            let profiles = listed(groups.iter().flat_map(|(_, profiles)| profiles));
+            sentences.push(Block::Text(format!(
                 "{profiles}: {text} in every combination"
             )));
             continue;
         }
-        let rows = down
-            .iter()
-            .map(Quantity::ascending)
-            .multi_cartesian_product()
-            .take(ROWS_MAX);
-        let mut table = TableBuilder::new(title, rows.cartesian_product(groups));
-        if down.is_empty() {
-            table.text("profile", |(_, (_, profiles))| listed(profiles));
-        } else {
-            table.text(&profiles, |(row, _)| {
-                down.iter()
-                    .zip(row)
-                    .map(|(key, &value)| &key.values[value])
-                    .join(", ")
-            });
-        }
-        for column in across.ascending().into_iter().take(COLUMNS_MAX) {
-            table.number(&across.values[column], |(row, (texts, _))| {
-                texts
-                    .get(&[&row[..], &[column]].concat())
-                    .map_or("?", String::as_str)
-                    .into()
-            });
-        }
-        let shown = table.table.row_count() * (table.table.columns.len() - 1);
-        let more = groups.len() * grid.results.plan.points() - shown;
-        blocks.push(table.build());
-        if more > 0 {
-            blocks.push(Block::Note(format!(
-                "The CSV files have {}.",
-                counted(more, "more combination")
-            )));
+        for (texts, profiles) in groups {
+            let values = (0..down.len()).map(|key| row_values(grid, key, profiles));
+            let all = values.multi_cartesian_product();
+            combinations += all.clone().count() * across.values.len();
+            rows.extend(all.take(ROWS_MAX).map(|row| (profiles, row, texts)));
         }
     }
-    if blocks.iter().any(|it| matches!(it, Block::Table(_))) {
-        let mut axes = format!("Columns: {}.", across.title);
-        if !down.is_empty() {
-            axes += &format!(" Rows: {}.", down.iter().map(|key| &key.title).join(", "));
-        }
-        blocks.push(Block::Note(axes));
+    let heading = Block::Note(format!("{title}:"));
+    if rows.is_empty() {
+        return chain!([heading], sentences).collect();
     }
-    blocks
+
+    let more = combinations - rows.len() * across.values.len().min(COLUMNS_MAX);
+    let mut table = TableBuilder::new(title, rows);
+    if down.is_empty() || grid.results.plan.profiles.len() > 1 {
+        table.text("profile", |(profiles, ..)| listed(*profiles));
+    }
+    for (position, key) in down.iter().enumerate() {
+        table.text(&key.title, |(_, row, _)| {
+            row[position].map_or("any", |value| &key.values[value])
+        });
+    }
+    for column in across.ascending().into_iter().take(COLUMNS_MAX) {
+        table.number(&across.values[column], |(_, row, texts)| {
+            let point = row.iter().map(|value| value.unwrap_or(0)).chain([column]);
+            texts
+                .get(&point.collect_vec())
+                .map_or("?", String::as_str)
+                .into()
+        });
+    }
+
+    let more =
+        (more > 0).then(|| format!("The CSV files have {}.", counted(more, "more combination")));
+    let notes = chain!(more, [format!("Columns: {}.", across.title)]);
+    chain!([heading, table.build()], sentences, notes.map(Block::Note)).collect()
+}
+
+/// Returns the indexes of a key's values in ascending order, or one `None` if it affects none of the named profiles.
+fn row_values(grid: &Grid<'_>, key: usize, names: &[&str]) -> Vec<Option<usize>> {
+    let plan = &grid.results.plan;
+    let mut profiles = plan
+        .profiles
+        .iter()
+        .filter(|profile| names.contains(&profile.name()));
+    if profiles.any(|profile| plan.affects(&plan.axes[key], profile)) {
+        grid.keys[key].ascending().into_iter().map(Some).collect()
+    } else {
+        vec![None]
+    }
 }
 
 /// Counts the cells to which an expectation or an invariant applies.
@@ -319,7 +331,7 @@ fn passes(cell: &CellResult) -> bool {
 
 /// Counts the cells that pass, for the headline. If none could pass, it counts those that fail.
 pub(crate) fn tally(results: &Results) -> Option<String> {
-    let (all, checked) = (results.plan.cells(), checked_cells(results));
+    let (all, checked) = (results.plan.combinations(), checked_cells(results));
     let clause = |number: usize, verb| {
         format!(
             "{} of {} {verb}",
@@ -332,6 +344,13 @@ pub(crate) fn tally(results: &Results) -> Option<String> {
     if passing == 0 && cells().any(|it| it.outcome == Outcome::Skipped) {
         let failing = cells().filter(|it| it.outcome >= Outcome::Failed).count();
         return (failing > 0).then(|| clause(failing, "fail"));
+    }
+    let cut_short = cells()
+        .filter(|cell| cell.outcome == Outcome::Skipped && cell.is_cut_short)
+        .count();
+    if cut_short > 0 {
+        let others = plural(cut_short, "was cut short", "were cut short");
+        return Some(format!("{}, and {others}", clause(passing, "pass")));
     }
     let only = if (1..all).contains(&passing) {
         "only "
@@ -437,9 +456,8 @@ pub(crate) fn remarks(grid: &Grid<'_>) -> Vec<String> {
 /// Describes the key values that all `cells` have in common: `, only with KEY ≥ 5`.
 /// Returns an empty string if no key has such a short condition.
 pub(crate) fn only_with(grid: &Grid<'_>, cells: &[&CellResult]) -> String {
-    let points = cells.iter().map(|cell| grid.point(cell)).collect_vec();
     let mut conditions = grid.keys.iter().enumerate().filter_map(|(position, key)| {
-        let is_used = |value: &usize| points.iter().any(|point| point[position] == *value);
+        let is_used = |value: &usize| cells.iter().any(|cell| grid.covers(cell, position, *value));
         let used = key
             .ascending()
             .into_iter()

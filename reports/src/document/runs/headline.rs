@@ -304,7 +304,7 @@ fn harm_clause(grid: &Grid<'_>, harm: &Harm<'_>) -> String {
                 true,
             )
         });
-        if cells.len() == grid.results.plan.cells() {
+        if cells.len() == grid.results.plan.combinations() {
             return clause;
         }
         format!(

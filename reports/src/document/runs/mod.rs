@@ -6,6 +6,7 @@
 mod capacity;
 mod checks;
 mod clients;
+mod differences;
 mod grids;
 mod headline;
 mod incidents;
@@ -133,6 +134,7 @@ fn simulated(
     let (problems, is_brief) = (checks::problems(results), checks::is_brief(results));
     let subject = Subject::of(plan, details);
     let mut sections = arranged(results, [first, figures], details, subject);
+    sections.insert(1, differences::section(grid));
     let mut list = checks::list(results, &problems, checks::quote);
     if is_brief {
         list = Block::verbose([list]);
@@ -329,7 +331,13 @@ fn scope(grid: &Grid<'_>) -> String {
         .iter()
         .map(|key| format!("{} of {}", counted(key.values.len(), "value"), key.title));
     let mut factors = keys.chain([profiles, counted(plan.seeds.count, "seed")]);
-    format!("{} = {}", factors.join(" × "), counted(plan.runs(), "run"))
+    let product = factors.join(" × ");
+    let runs = counted(plan.runs(), "run");
+    if plan.combinations() < plan.cells() {
+        format!("{product}: {runs} without repeats")
+    } else {
+        format!("{product} = {runs}")
+    }
 }
 
 /// Tabulates the metrics of a plan without varied keys.

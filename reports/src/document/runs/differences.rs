@@ -1,0 +1,142 @@
+//! The paired differences between the first profile of a sweep and the others.
+
+use isrlab_runner::{Comparison, HEADLINES, Results, Statistic};
+use itertools::Itertools;
+
+use super::ROWS_MAX;
+use crate::document::{Block, Cell, Section, TableBuilder};
+use crate::grid::Grid;
+use crate::group::grouped;
+use crate::human::{count, counted};
+use crate::wording;
+
+/// The maximum number of rows in a table with `--verbose`, and on the page.
+const VERBOSE_ROWS_MAX: usize = 200;
+
+/// Builds the section. It is empty with one profile.
+pub(super) fn section(grid: &Grid<'_>) -> Section {
+    Section::new("differences", "Differences", blocks(grid)).titled(false)
+}
+
+fn blocks(grid: &Grid<'_>) -> Vec<Block> {
+    let Results {
+        plan, differences, ..
+    } = grid.results;
+    let Some(Comparison { baseline, .. }) = differences.first() else {
+        return Vec::new();
+    };
+    if plan.seeds.count == 1 {
+        return vec![Block::Note(format!(
+            "One seed cannot show a clear difference from {baseline}; raise --seeds."
+        ))];
+    }
+    let metrics = metrics(grid);
+    if metrics.is_empty() {
+        return vec![Block::Note(format!(
+            "The main metrics show no clear difference from {baseline}. differences.csv has all metrics."
+        ))];
+    }
+
+    let mut blocks = vec![Block::Note(format!(
+        "Mean difference from the baseline {baseline}, paired by seed, with its 95 % interval:"
+    ))];
+    let rows = metrics.len() * differences.len();
+    if grid.keys.is_empty() || rows <= ROWS_MAX {
+        blocks.push(table(grid, &metrics));
+    } else if rows <= VERBOSE_ROWS_MAX {
+        // The first metrics are those that the user asked for.
+        let fitting = &metrics[..ROWS_MAX / differences.len()];
+        if !fitting.is_empty() {
+            blocks.push(Block::brief(table(grid, fitting)));
+        }
+        blocks.push(Block::verbose([table(grid, &metrics)]));
+    }
+
+    if !grid.keys.is_empty() {
+        blocks.extend(
+            metrics
+                .iter()
+                .flat_map(|&metric| tallies(differences, metric)),
+        );
+    }
+    blocks.push(Block::note(
+        "differences.csv has all metrics and combinations.",
+    ));
+    blocks
+}
+
+/// Returns the metrics of `--plot`, and then the main ones that differ in some pair.
+fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
+    let Results {
+        plan, differences, ..
+    } = grid.results;
+    let differs = |metric: Statistic| {
+        differences
+            .iter()
+            .any(|comparison| comparison.metric(metric).differ())
+    };
+
+    let mut metrics = grid.metrics();
+    metrics.retain(|metric| plan.plots.contains(metric) || differs(*metric));
+    if plan.plots.is_empty() && (grid.keys.is_empty() || metrics.is_empty()) {
+        let main = HEADLINES.iter().map(|row| Statistic::from(row.metric));
+        metrics.extend(main.filter(|&metric| differs(metric)));
+    }
+    metrics.into_iter().unique().collect()
+}
+
+fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
+    let Results {
+        plan, differences, ..
+    } = grid.results;
+    let rows = metrics.iter().cartesian_product(differences);
+    let rows = rows.map(|(&metric, comparison)| (metric, comparison, comparison.metric(metric)));
+    let lacks_pairs = rows
+        .clone()
+        .any(|(.., pairs)| pairs.difference.count() < plan.seeds.count);
+
+    let mut table = TableBuilder::new("Differences", rows);
+    table.text("metric", |(metric, ..)| wording::label(*metric));
+    if grid.keys.is_empty() || plan.profiles.len() > 2 {
+        table.text("profile", |(_, comparison, _)| comparison.profile.clone());
+    }
+    for (position, key) in grid.keys.iter().enumerate() {
+        table.text(&key.title, |(_, comparison, _)| {
+            let (_, value) = plan.point(comparison.cell)[position];
+            key.values[value].clone()
+        });
+    }
+    if lacks_pairs {
+        table
+            .number("pairs", |(.., pairs)| Cell::count(pairs.difference.count()))
+            .help("Seeds with which both profiles have a value");
+    }
+
+    table
+        .number("difference", |(metric, _, pairs)| {
+            Cell::number(pairs.difference.mean(), |mean| {
+                wording::difference(*metric, mean, pairs.interval())
+            })
+        })
+        .text("result", |(.., pairs)| pairs.direction().name())
+        .build()
+}
+
+/// Counts the combinations with each result, in one sentence for each profile.
+fn tallies(differences: &[Comparison], metric: Statistic) -> Vec<Block> {
+    let directions = differences
+        .iter()
+        .map(|comparison| (&comparison.profile, comparison.metric(metric).direction()));
+    let sentences = grouped(directions)
+        .into_iter()
+        .map(|(profile, directions)| {
+            let label = wording::label(metric);
+            let total = counted(directions.len(), "combination");
+            let counts = directions.into_iter().sorted().dedup_with_count();
+            let counts = counts
+                .map(|(number, direction)| format!("{} in {}", direction.name(), count(number)))
+                .join(", ");
+            Block::Text(format!("{label} under {profile}: {counts} of {total}."))
+        });
+    sentences.collect()
+}
