@@ -143,6 +143,7 @@ pub fn rule_library() -> &'static [LibraryEntry] {
         "post-4485",
         "epoch-start",
         "equal-leo",
+        "combined-4485",
         "hybrid",
         "rejoin-wait",
         "kip-501",

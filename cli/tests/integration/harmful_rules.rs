@@ -71,7 +71,7 @@ fn a_sound_rule_passes_for_the_clusters_that_it_names() {
     let lab = lab();
     for (rule, covers, delay) in [
         ("--profile equal-leo", "any number of followers", "15 s"),
-        ("--rule combined.toml", "any number of followers", "30 s"),
+        ("--rule combined-4485", "any number of followers", "30 s"),
         ("--rule probation.toml", "any number of followers", "17.5 s"),
         ("--rule rejoin-wait", "any number of followers", "17.5 s"),
         ("--rule kafka-19996-fix", "2 to 5 replicas", "15 s"),

@@ -213,11 +213,27 @@ fn the_guides_to_scenarios_and_their_gate_work() {
 
 #[test]
 fn the_guides_to_sweeps_and_searches_work() {
-    for guide in ["sweep", "fuzzing", "models", "own-rule", "own-formula"] {
+    for guide in ["sweep", "fuzzing", "models", "own-formula"] {
         // The test of the formula below runs the whole map.
         Reader::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
             .follow(&format!("docs/guides/{guide}.md"));
     }
+}
+
+#[test]
+fn the_guide_to_your_own_rule_works() {
+    let mut reader = Reader::new(&[]);
+    reader
+        .lab
+        .write("load.csv", include_str!("../../examples/load.csv"));
+    reader.follow("docs/guides/own-rule.md");
+
+    // The notebook and the findings use the same scenario.
+    assert_eq!(
+        reader.lab.read("followers.toml"),
+        include_str!("../../examples/followers.toml").trim_end()
+    );
+    reader.assert_drew("compared/differences-unavailable_ms.svg", "docs/guides/own-rule.svg");
 }
 
 #[test]
