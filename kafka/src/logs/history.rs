@@ -2,12 +2,13 @@
 //!
 //! Several nodes log the same state at different times. Kafka's epochs show which lines are new.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use isrlab_protocol::node::BrokerChangeKind;
 use itertools::Itertools;
 use serde::Serialize;
 
+use super::controller::{self, BulkChange, ControllerGap};
 use super::input::Entry;
 use super::line::{Author, LogEvent, NO_LEADER, Offsets, Proposal, State};
 use super::scan::{Ids, Name};
@@ -165,6 +166,8 @@ pub struct Partition {
     pub unmatched_updates: u64,
     /// Whether a new partition with the same name followed.
     pub is_replaced: bool,
+    /// Whether the controller deleted its topic, or began to.
+    pub is_deleted: bool,
     /// The first known ISR, with its time.
     #[serde(skip)]
     pub first_isr: Option<(i64, Ids)>,
@@ -209,8 +212,14 @@ pub struct History {
     pub brokers: Vec<BrokerChange>,
     /// The versions that nodes logged when they started.
     pub versions: BTreeSet<String>,
+    /// The times in which a voter knew no active controller.
+    pub controller_gaps: Vec<ControllerGap>,
+    /// The controller's counts of changed partitions. `changes` and `elections` may have the same changes.
+    pub bulk_changes: Vec<BulkChange>,
+    /// The topics that the controller deleted, or began to.
+    pub deleted_topics: BTreeSet<String>,
     /// The partitions that had each name. The last one is the current one.
-    by_name: HashMap<Name, Vec<usize>>,
+    by_name: BTreeMap<Name, Vec<usize>>,
 }
 
 /// Moves each line with an old and a new ISR before the first line that shows its partition epoch or a later one.
@@ -350,6 +359,8 @@ impl History {
         let (mut history, outcomes) = (History::default(), outcomes(entries));
         let mut last_of_broker: HashMap<i32, (&Entry, BrokerChangeKind)> = HashMap::new();
         let mut last_down = HashMap::new();
+        let mut deleting = HashSet::new();
+        history.controller_gaps = controller::gaps(entries);
         for (index, entry) in entries.iter().enumerate() {
             match &entry.event {
                 LogEvent::Proposal(name, proposal) => {
@@ -357,7 +368,11 @@ impl History {
                     let partition = history.partition(name, &State::default(), entry);
                     history.propose(partition, proposal, status, entry);
                 }
+                // `TopicDeletionManager` takes each replica offline before it deletes it.
+                LogEvent::State(name, state)
+                    if deleting.contains(&name.topic) && !state.is_created => {}
                 LogEvent::State(name, state) => {
+                    deleting.remove(&name.topic);
                     let partition = history.partition(name, state, entry);
                     history.apply(partition, state, entry);
                 }
@@ -384,7 +399,26 @@ impl History {
                 LogEvent::Version(version) => {
                     history.versions.insert(version.clone());
                 }
-                LogEvent::Refusal(..) | LogEvent::Truncation(..) => {}
+                LogEvent::Deletion {
+                    topic,
+                    topic_id,
+                    is_complete,
+                } => {
+                    history.delete(topic, topic_id.as_ref());
+                    if *is_complete {
+                        deleting.remove(topic);
+                    } else {
+                        deleting.insert(topic);
+                    }
+                }
+                LogEvent::BulkChange(operation, partitions) => {
+                    history.bulk_changes.push(BulkChange {
+                        time_ms: entry.time(),
+                        operation: operation.clone(),
+                        partitions: *partitions,
+                    })
+                }
+                LogEvent::Refusal(..) | LogEvent::Truncation(..) | LogEvent::QuorumLeader(..) => {}
             }
         }
         for partition in &mut history.partitions {
@@ -408,6 +442,22 @@ impl History {
         history
     }
 
+    /// Marks the partitions of a topic as deleted. A restarted controller replays old deletions, so ids must match.
+    fn delete(&mut self, topic: &str, topic_id: Option<&String>) {
+        self.deleted_topics.insert(topic.to_owned());
+
+        let name = |number| Name {
+            topic: topic.to_owned(),
+            number,
+        };
+        let named = self.by_name.range(name(0)..=name(u32::MAX));
+        for &index in named.filter_map(|(_, indexes)| indexes.last()) {
+            let partition = &mut self.partitions[index];
+            let ids = topic_id.zip(partition.cursor.topic_id.as_ref());
+            partition.is_deleted |= ids.is_none_or(|(deleted, own)| deleted == own);
+        }
+    }
+
     /// Returns the index of the partition that a line is about. A topic that is created again gets new partitions.
     fn partition(&mut self, name: &Name, state: &State, entry: &Entry) -> usize {
         let indexes = self.by_name.entry(name.clone()).or_default();
@@ -425,6 +475,7 @@ impl History {
                 old.leader_epoch > Some(0) && entry.time_ms - old.cursor.changed_ms > SAME_EVENT_MS;
             old.is_replaced = (state.topic_id.is_some() && old.cursor.topic_id.is_some())
                 || (state.is_created && old.isr.is_some())
+                || old.is_deleted
                 || (is_empty && has_moved_on);
             if !old.is_replaced {
                 return index;

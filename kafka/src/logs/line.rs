@@ -22,6 +22,15 @@ pub(crate) enum LogEvent {
     Broker(i32, BrokerChangeKind),
     /// The version of Kafka, such as `3.9.1`.
     Version(String),
+    /// A voter, and the active controller that it knows, or [`NO_LEADER`].
+    QuorumLeader(i32, i32),
+    /// An operation of the controller, and the number of partitions that it changes.
+    BulkChange(String, u32),
+    Deletion {
+        topic: String,
+        topic_id: Option<String>,
+        is_complete: bool,
+    },
 }
 
 /// A leader begins to change the ISR.
@@ -438,6 +447,54 @@ pub(crate) fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>
     Some(Vec::from_iter(
         broker.map(|broker| LogEvent::Broker(broker, kind)),
     ))
+}
+
+/// Each voter logs the leader of each epoch (`QuorumController.handleLeaderChange`).
+pub(crate) fn quorum_leader(line: &str) -> Option<Vec<LogEvent>> {
+    let Some(voter) = field(line, &["Controller id=", "[Controller "], id) else {
+        return Some(Vec::new());
+    };
+    let leader = if line.contains("Becoming the active") {
+        voter
+    } else if line.contains("the leader is (none)") {
+        NO_LEADER
+    } else {
+        id_after(line, "the leader is ")?
+    };
+    Some(vec![LogEvent::QuorumLeader(voter, leader)])
+}
+
+/// `ReplicationControlManager.generateLeaderAndIsrUpdates` logs a count, or at the level `DEBUG` a list.
+pub(crate) fn bulk_change(line: &str) -> Option<Vec<LogEvent>> {
+    let (before, rest) = line.split_once(": changing ")?;
+    let partitions = match rest.strip_prefix("partition(s): ") {
+        Some(names) => names
+            .split(", ")
+            .map_while(|name| partition(name.split([' ', '"']).next()?))
+            .count()
+            .try_into()
+            .ok()?,
+        None if rest.contains(" partition(s)") => number(rest)?.try_into().ok()?,
+        None => return Some(Vec::new()),
+    };
+    let operation = before.rsplit([' ', '"']).next()?;
+    Some(vec![LogEvent::BulkChange(operation.to_owned(), partitions)])
+}
+
+/// With ZooKeeper, a deletion has a start and an end. With KRaft it is one record.
+pub(crate) fn deletion(line: &str) -> Option<Vec<LogEvent>> {
+    let rest = after(line, "Deletion of topic ").or_else(|| after(line, "Record for topic "))?;
+    let (topic, rest) = rest.split_once(' ')?;
+    let topic_id = between(rest, "with ID ", ".").map(str::to_owned);
+    let is_complete = topic_id.is_some() || rest.starts_with("successfully completed");
+    if !is_complete && !rest.starts_with("(re)started") {
+        return Some(Vec::new());
+    }
+    Some(vec![LogEvent::Deletion {
+        topic: topic.to_owned(),
+        topic_id,
+        is_complete,
+    }])
 }
 
 /// A ZooKeeper controller lists the brokers whose sessions ended or began. A bounced broker did both.

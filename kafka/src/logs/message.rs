@@ -47,7 +47,8 @@ impl Groups {
     /// Adds one line. `line.text` has its whole message.
     pub(crate) fn add(&mut self, mut line: Message) {
         let text = line.text.as_str();
-        let peers = ["leaderId=", " node ", "to broker "].map(|mark| id_after(text, mark));
+        let peers = ["leaderId=", " node ", "to broker ", "(id: ", "Node "]
+            .map(|mark| id_after(text, mark));
         let exception = line.exception.as_deref();
         let kind = (line.level, line.is_malformed);
         let mut key = hash((kind, peers, wording(text), exception.map(wording)));

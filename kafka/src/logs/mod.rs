@@ -4,6 +4,7 @@
 //!
 //! All times are milliseconds since 1970. A timestamp without a zone offset is read as UTC.
 
+mod controller;
 mod history;
 mod input;
 mod line;
@@ -16,6 +17,7 @@ mod truncation;
 
 use std::path::PathBuf;
 
+pub use controller::{BulkChange, ControllerGap};
 pub use history::{BrokerChange, Election, History, IsrChange, Partition, Status};
 pub use input::Input;
 pub use line::{Author, NO_LEADER, Offsets};

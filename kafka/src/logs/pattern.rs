@@ -70,6 +70,10 @@ const EVENTS: &[(&str, Parser)] = &[
     ("granted an immediate shutdown", |it| {
         broker(it, ShuttingDown)
     }),
+    ("n the new epoch ", line::quorum_leader),
+    ("Becoming the active controller", line::quorum_leader),
+    (": changing ", line::bulk_change),
+    ("RemoveTopicRecord for topic ", line::deletion),
     // The ZooKeeper controller.
     ("NewPartition with assigned", line::created),
     (" with state LeaderAndIsr(", line::leader_and_isr),
@@ -81,6 +85,7 @@ const EVENTS: &[(&str, Parser)] = &[
     ("initiated state change for", line::election_failed),
     ("ewly added brokers: ", line::sessions),
     ("Shutting down broker ", |it| broker(it, ShuttingDown)),
+    ("Deletion of topic ", line::deletion),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),
     ("CreateTime: ", |_| Some(Vec::new())),

@@ -94,6 +94,8 @@ impl<'a> View<'a> {
             self.repeated(),
             self.truncations(),
             self.brokers(),
+            self.controller_gaps(),
+            self.bulk_changes(),
             self.last_state(),
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
         ]);
@@ -126,6 +128,9 @@ impl<'a> View<'a> {
                 "summary": self.summary,
                 "truncations": truncations,
                 "brokers": brokers.collect_vec(),
+                "controller_gaps": history.controller_gaps,
+                "bulk_changes": history.bulk_changes,
+                "deleted_topics": history.deleted_topics,
                 "partitions": history.partitions,
                 "messages": input.messages,
             }),
@@ -168,6 +173,9 @@ impl<'a> View<'a> {
             (history.elections.len() as u64, "leader change"),
             (truncations.len() as u64, "truncation"),
             (history.brokers.len() as u64, "broker event"),
+            (history.controller_gaps.len() as u64, "controller gap"),
+            (history.bulk_changes.len() as u64, "bulk change"),
+            (history.deleted_topics.len() as u64, "deleted topic"),
             (lines(&[Some("FATAL"), Some("ERROR")]), "error"),
             (lines(&[Some("WARN")]), "warning"),
             (
@@ -204,6 +212,7 @@ impl<'a> View<'a> {
                 broker(it.broker)
             )
         }));
+        remarks.extend(self.controller_remarks());
         let mut add = |total: usize, one: &str, many: &str, rest: &str| {
             if total > 0 {
                 remarks.push(format!("{} {rest}", plural(total, one, many)));
@@ -283,6 +292,79 @@ impl<'a> View<'a> {
             counted(input.lines, "line")
         ));
         remarks
+    }
+
+    /// Describes the longest controller gap, the largest bulk change and the deleted topics.
+    fn controller_remarks(&self) -> Vec<String> {
+        let history = &self.logs.history;
+        let mut remarks = Vec::new();
+        if let Some(gap) = history
+            .controller_gaps
+            .iter()
+            .max_by_key(|gap| gap.duration_ms)
+        {
+            let length = gap
+                .duration_ms
+                .map_or("an unknown time".to_owned(), |ms| duration(ms as f64));
+            let end = gap
+                .next_leader
+                .map(|leader| format!(", and then voter {leader} led"));
+            remarks.push(format!(
+                "Voter {} knew no controller for {length}{}.",
+                gap.voter,
+                end.unwrap_or_default()
+            ));
+        }
+
+        if let Some(change) = history
+            .bulk_changes
+            .iter()
+            .max_by_key(|change| change.partitions)
+        {
+            let partitions = counted(u64::from(change.partitions), "partition");
+            remarks.push(format!(
+                "The controller changed up to {partitions} in one step ({}).",
+                change.operation
+            ));
+        }
+
+        let topics = &history.deleted_topics;
+        if !topics.is_empty() {
+            let more =
+                (topics.len() > ROWS_MAX).then(|| format!("{} more", topics.len() - ROWS_MAX));
+            let names = topics.iter().take(ROWS_MAX).cloned().chain(more);
+            remarks.push(format!("Deleted topics: {}.", listed(names)));
+        }
+        remarks
+    }
+
+    fn controller_gaps(&self) -> Section {
+        let title = "Controller gaps: a voter knew no active controller";
+        self.table(
+            ("gaps", title),
+            &self.logs.history.controller_gaps,
+            |table| {
+                table
+                    .text("from", |gap| self.time(gap.time_ms))
+                    .text("voter", |gap| gap.voter.to_string())
+                    .text("for", |gap| {
+                        or_unknown(gap.duration_ms.map(|ms| duration(ms as f64)))
+                    })
+                    .text("next controller", |gap| broker(gap.next_leader));
+            },
+        )
+    }
+
+    fn bulk_changes(&self) -> Section {
+        let title = "Bulk changes of leaders and ISRs by the controller";
+        self.table(("bulk", title), &self.logs.history.bulk_changes, |table| {
+            table
+                .text("time", |change| self.time(change.time_ms))
+                .text("operation", |change| change.operation.clone())
+                .number("partitions", |change| {
+                    Cell::count(u64::from(change.partitions))
+                });
+        })
     }
 
     /// Formats a time. It has no date if the logs are of one day.
@@ -493,7 +575,7 @@ impl<'a> View<'a> {
             .history
             .partitions
             .iter()
-            .filter(|partition| !partition.is_replaced);
+            .filter(|partition| !partition.is_replaced && !partition.is_deleted);
         let by_state = current.into_group_map_by(|partition| {
             let is_outside =
                 |id: &&i32| partition.isr.as_ref().is_some_and(|isr| !isr.contains(id));
