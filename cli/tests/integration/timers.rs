@@ -109,25 +109,15 @@ fn seeds_move_leader_balancing() {
 }
 
 #[test]
-fn seeds_move_retention_checkpoints_and_offset_flushes() {
+fn seeds_move_retention_and_checkpoints() {
     let rest = "duration = '330s'
         topic = [{ name = 't', replicas = [1], retention.ms = 1000, segment.ms = 1000 }, { name = 'u', replicas = [2] }]
-        producer = [{ name = 'p', topic = 't', rate = '1/s' }]
-        mirror = [{ name = 'm', source = 't', target = 'u' }]";
+        producer = [{ name = 'p', topic = 't', rate = '1/s' }]";
     assert_moves(rest, 300_000, |it| {
         matches!(it, Event::Record(RecordEvent::Expired { .. }))
     });
     assert_moves(rest, 5_000, |it| {
         matches!(it, Event::Record(RecordEvent::Checkpointed { broker: 1 }))
-    });
-    assert_moves(rest, 60_000, |it| {
-        matches!(
-            it,
-            Event::Mirror {
-                kind: "offset-flush",
-                ..
-            }
-        )
     });
 }
 

@@ -160,7 +160,8 @@ impl MirrorTask {
             };
             let actor = format!("mirror {} task {number}", spec.name);
             let first = |timer, period| cluster.timer_phases.first(streams, &actor, timer, period);
-            task.set_first_timers(SimTime::ZERO, first("offset flush", spec.flush_interval));
+            // The task has no stored offset, so it is new, and its flushes have no random phase.
+            task.set_first_timers(SimTime::ZERO);
             task.timers.add(
                 SimTime::ZERO,
                 Step::SampleSent(first("end offsets", spec.sample_interval)),
@@ -183,9 +184,10 @@ impl MirrorTask {
         self.timers.add(at, Step::Task(self.generation, step));
     }
 
-    fn set_first_timers(&mut self, now: SimTime, flush_at: SimTime) {
+    /// Connect first flushes one whole interval after a task starts (`SourceTaskOffsetCommitter.schedule`).
+    fn set_first_timers(&mut self, now: SimTime) {
         self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
-        self.set_timer(flush_at, TaskStep::Flush);
+        self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
     }
 
     fn is_running(&self) -> bool {
@@ -447,7 +449,7 @@ impl MirrorTask {
         if self.phase == Phase::Stopped && self.faults == 0 {
             self.phase = Phase::Sleeping;
             self.seek(clients);
-            self.set_first_timers(clients.cx.now, clients.cx.now + self.spec.flush_interval);
+            self.set_first_timers(clients.cx.now);
         }
     }
 }
