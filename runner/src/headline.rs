@@ -60,7 +60,7 @@ pub static HEADLINES: &[Headline] = &[
     metric(MirrorBacklogLast).with_any(MirrorTasksBehind, "mirroring ended with a backlog of {}"),
     metric(ShareBacklogLast).with_any(ShareGroupsBehind, "share groups ended with a backlog of {}"),
     metric(MirrorRecordsSkipped).above(0.0, "mirroring skipped records: {}"),
-    metric(ShareRecordsUnprocessed).above(0.0, "share groups never processed some records: {}"),
+    metric(ShareRecordsUnprocessed).above(0.0, "share groups never completed some records: {}"),
     metric(LagRecordsUnread).above(0.0, "some partitions have no mirror"),
     metric(MirrorRecordsDuplicated).above(0.0, "the mirror copied some records twice: {}"),
     metric(TimestampRecordsRejected).above(0.0, "records were rejected for their timestamps: {}"),

@@ -270,11 +270,18 @@ impl Plan {
             .collect()
     }
 
-    /// The overrides of the whole scenario, `KEY=VALUE`.
+    /// The changes to the whole scenario: the files of `--properties`, and then each other `KEY=VALUE`.
     pub fn overrides(&self) -> Vec<String> {
-        let options = self.scenario.layers().iter().filter_map(Layer::option);
-        options
-            .filter_map(|(option, value)| (option == "--set").then_some(value))
+        let layers = self.scenario.layers().iter();
+        let values = layers
+            .filter(|layer| !layer.is_from_settings_file())
+            .filter_map(Layer::option)
+            .filter_map(|(option, value)| (option == "--set").then_some(value));
+        self.scenario
+            .settings_files()
+            .iter()
+            .cloned()
+            .chain(values)
             .collect()
     }
 
@@ -340,13 +347,19 @@ impl Plan {
         if self.strict { " --strict" } else { "" }
     }
 
-    /// Returns the files of `--properties` if `--strict` reports an unused setting in them, for one
-    /// cell or for all. Otherwise `--set` can stand for the files.
+    /// Returns the files of `--properties` that a command names, for one cell or for all.
+    ///
+    /// A pipe cannot be read again. So `--set` stands for it, unless `--strict` reports an unused setting.
     fn needed_files(&self, cell: Option<usize>) -> &[String] {
         let files = self.scenario.settings_files();
-        if !self.strict || files.is_empty() {
+        let is_pipe = |file: &String| file.starts_with("/dev/") || file.starts_with("/proc/");
+        if !files.iter().any(is_pipe) {
+            return files;
+        }
+        if !self.strict {
             return &[];
         }
+
         let unused = match cell.and_then(|cell| self.scenario.at(&self.point(cell)).ok()) {
             Some(scenario) => scenario.unused_settings(&[]),
             None => self.scenario.unused_settings(&self.axes),

@@ -58,6 +58,13 @@ impl Changes {
         for path in &self.invariants {
             scenario = scenario.with_invariants(path)?;
         }
+
+        // The version comes before the selection, because rules run on top of it.
+        let properties = scenario.read_properties(&self.properties)?;
+        if self.profiles.is_empty() && !self.overrides.iter().any(|(key, _)| key == "compare") {
+            scenario = scenario.with_version_of(&properties)?;
+        }
+
         let added = &scenario.rules()[written..];
         let mut profiles = self.select(&scenario, added, default)?;
         self.add_rust_rules(&scenario, &mut profiles)?;
@@ -72,7 +79,7 @@ impl Changes {
             _ => Selection::Given(profiles),
         });
         if !self.properties.is_empty() {
-            scenario = scenario.with_properties(&self.properties)?;
+            scenario = scenario.with_settings_of(properties)?;
         }
         if !self.overrides.is_empty() {
             scenario = scenario.with_overrides(&self.overrides)?;

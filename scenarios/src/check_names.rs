@@ -8,7 +8,7 @@ use itertools::Itertools;
 
 use crate::file::ScenarioFile;
 use crate::kafka;
-use crate::properties::ENV_FILE;
+use crate::properties::DEPLOYMENT_NAMES;
 use crate::schema::SchemaNode;
 use crate::suggest::{did_you_mean, excerpt};
 
@@ -124,7 +124,7 @@ fn is_setting(name: &str) -> bool {
         kafka::is_setting(name)
             || kafka::is_connect_setting(name)
             || SchemaNode::section("settings").key(name).is_some()
-            || name == ENV_FILE
+            || DEPLOYMENT_NAMES.contains(&name)
     })
 }
 

@@ -15,7 +15,7 @@ use syn::{Expr, ExprCall, Lit, UnOp};
 
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt};
+use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, labelled_metrics};
 
 const SYNTAX: &str = "names, whole numbers, durations such as 500ms or 1.5s, true, false, parentheses, \
                       && || ! == != < <= > >= + - * /, min(a, b) and max(a, b)";
@@ -254,7 +254,7 @@ impl<Q: Quantity> Parser<'_, Q> {
         let typed = found.and_then(|(_, value)| Some((value.clone(), value.unit()?)));
         typed.ok_or_else(|| {
             let names = || self.names.iter().map(|(known, _)| known.as_str());
-            let help = did_you_mean(name, names());
+            let help = did_you_mean(name, names()).or_else(|| labelled_metrics(name, names()));
             let more = names()
                 .nth(NAMES_MAX)
                 .map(|_| "… (docs/reference/output.md lists all)");

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// `--set properties.KEY=VALUE` makes a [`LayerKind::Property`]. Printed commands have this form,
-/// so they seldom need a file with secrets.
+/// `--set properties.KEY=VALUE` makes a [`LayerKind::Property`]. Printed commands have this form
+/// if the settings came from a pipe.
 const PROPERTY_PREFIX: &str = "properties.";
 
 /// The kinds of [`Layer`], in the order in which they apply.

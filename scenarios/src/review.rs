@@ -65,6 +65,8 @@ impl Scenario {
             Vec::from_iter(profiles.filter_map(|it| cell.cluster_spec(it).ok()))
         });
         unused.extend(self.input.properties.other_defaults(specs));
+        let sizes = cells().map(|cell| cell.blueprint.brokers.len());
+        unused.extend(self.input.properties.deployment.other_size(sizes));
         for cell in self.sample_cells(axes) {
             // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
             let is_spelt_out = |name: &str| {
@@ -177,6 +179,13 @@ impl Scenario {
             .properties
             .notes(profiles, is_overridden, is_ignored);
         for &(name, layer) in &applied {
+            if name == "compare" && layer.is_from_settings_file() {
+                notes.push(format!(
+                    "--properties: {}: the version selects the profile {}",
+                    layer.place,
+                    self.profiles()[0].name()
+                ));
+            }
             notes.extend(no_effect(name, profiles).map(|reason| format!("{name} {reason}")));
             notes.extend(self.owner_note(layer, &applied));
         }
@@ -204,7 +213,7 @@ impl Scenario {
                 return Some(format!("{name} was changed for the brokers; for a client, use {others} with --set or --vary"));
             }
             let (client, _) = key.split_once('.')?;
-            (layer.kind == LayerKind::Property && of_clients.iter().any(|it| it == key)).then(|| {
+            (self.input.properties.unprefixed.contains(&layer.place) && of_clients.iter().any(|it| it == key)).then(|| {
                 format!("{name} was changed for the {client}s; for the brokers, use settings.{name} with --set or --vary")
             })
         })

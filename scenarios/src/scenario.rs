@@ -266,18 +266,41 @@ impl Scenario {
 
     /// Overrides the settings of brokers and clients with those in Java properties, environment or
     /// YAML files. A profile ignores the settings that it lacks. [`Scenario::notes`] lists those
-    /// that are not used.
+    /// that are not used. A version in the files selects the profile, unless the scenario or its
+    /// [`Selection`] names one.
     ///
     /// # Errors
     /// If a file cannot be read or has no setting that is used, if two have different values, or if
     /// a value is wrong.
     pub fn with_properties(&self, files: &[PathBuf]) -> Result<Scenario, LoadError> {
-        let mut properties = Properties::clone(&self.input.properties);
+        let properties = self.read_properties(files)?;
+        match &self.input.selection {
+            Selection::Given(profiles) if !profiles.is_empty() => self.with_settings_of(properties),
+            _ => self
+                .with_version_of(&properties)?
+                .with_settings_of(properties),
+        }
+    }
+
+    pub(crate) fn read_properties(&self, files: &[PathBuf]) -> Result<Properties, LoadError> {
         for file in files {
             FileKind::Settings.check(file)?;
-            properties.read(file, self.file())?;
         }
+        let mut properties = Properties::clone(&self.input.properties);
+        properties.read(files, self.file())?;
         properties.place_voters(self.file(), &self.blueprint.brokers);
+        Ok(properties)
+    }
+
+    /// Compares the version that the files name, unless the scenario has `compare`.
+    pub(crate) fn with_version_of(&self, properties: &Properties) -> Result<Scenario, LoadError> {
+        match properties.profile_layer() {
+            Some(layer) if self.file().compare.is_empty() => self.with_layers([layer]),
+            _ => Ok(self.clone()),
+        }
+    }
+
+    pub(crate) fn with_settings_of(&self, properties: Properties) -> Result<Scenario, LoadError> {
         let mut scenario = self.with_layers(properties.layers(self.file()))?;
         scenario.input.properties = Arc::new(properties);
         Ok(scenario)

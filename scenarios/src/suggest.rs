@@ -45,6 +45,20 @@ pub(crate) fn did_you_mean<'a>(name: &str, names: impl Iterator<Item = &'a str>)
     nearest(name, names).map(|near| format!("did you mean \"{near}\"?"))
 }
 
+/// Suggests up to three of the `names` that are metrics with this word in their label, such as `outage`.
+pub(crate) fn labelled_metrics<'a>(
+    word: &str,
+    names: impl Iterator<Item = &'a str>,
+) -> Option<String> {
+    let words = format!(" {} ", word.to_lowercase().replace('_', " "));
+    let has_word = |name: &&str| {
+        let label = Metric::find(name).and_then(|metric| metric.label);
+        label.is_some_and(|label| format!(" {} ", label.to_lowercase()).contains(&words))
+    };
+    let near = Vec::from_iter(names.filter(has_word).take(3));
+    (!near.is_empty()).then(|| format!("did you mean {}?", quoted_list(&near)))
+}
+
 /// Suggests up to three known metrics for an unknown name. It also searches their labels in tables.
 pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> String {
     let similarity = |metric: &str| {

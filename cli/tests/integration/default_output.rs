@@ -56,7 +56,7 @@ fn isr_shrinks_does_not_count_removals_by_the_controller() {
     let got = lab_with(CRASH).run_line("isrlab replay s.toml --verbose");
     let (table, zeros) = got.out.split_once("Always 0:").unwrap();
     assert!(
-        table.contains("removals") && zeros.contains("IsrShrinks"),
+        table.contains("removals") && zeros.contains("removals by leaders"),
         "{}",
         got.shown()
     );

@@ -44,6 +44,7 @@ mod paths;
 mod play;
 mod premises;
 mod progress;
+mod public_files;
 mod readme;
 mod report;
 mod reproduce;

@@ -78,6 +78,7 @@ fn settings_can_come_from_a_pipe() {
         .current_dir(lab.path(""));
     Got::of(script.to_owned(), shell.output().unwrap())
         .code(0)
+        .out_has("--set properties.min.insync.replicas=2")
         .err_has("1 of 1 settings are used");
 }
 
@@ -527,7 +528,7 @@ fn a_printed_command_has_the_exit_code_that_the_files_gave() {
             let manifest: Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
             let stored = manifest["command"].as_str().unwrap();
             for command in [next.split_once(':').unwrap().1, stored] {
-                assert_eq!(command.contains("--properties"), code == 3, "{command}");
+                assert!(command.contains("--properties file"), "{command}");
                 lab.run_line(&format!("{command} --no-files")).code(code);
             }
         }

@@ -19,7 +19,7 @@ use crate::run_log::{Details, PartitionHistory, RunDetails, observed};
 
 const ISR: &str =
     "The ISR is the set of in-sync replicas. A write with acks=all waits for all of them.";
-const RECORD_LAG: &str = "records behind the leader";
+const RECORD_LAG: &str = "records behind the leader (sampled; peaks can be higher)";
 /// The axis of a lag ends at this multiple of its limit, so that the limit stays visible.
 const LIMIT_MULTIPLE_MAX: f64 = 8.0;
 

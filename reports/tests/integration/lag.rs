@@ -179,7 +179,7 @@ fn a_record_that_is_never_acknowledged_is_a_warning() {
 fn an_empty_backlog_is_a_warning_if_records_were_skipped() {
     let skip = "'alter.at' = ['6s']\n'alter.to' = [50]";
     let document = replay("5s", &format!("{GROUP}{SLOW}\n{skip}"));
-    assert_reads(&document, Mark::Warning, &["never processed"]);
+    assert_reads(&document, Mark::Warning, &["never completed"]);
 }
 
 #[test]
@@ -356,7 +356,7 @@ fn a_sweep_is_not_green_if_a_reader_or_a_timestamp_has_a_problem() {
         (
             scenario("5s", &skips),
             "share-group.crew.process.time=10ms,190ms",
-            "never processed",
+            "never completed",
         ),
         (
             scenario("1h", ""),

@@ -16,6 +16,10 @@ pub(super) struct Entry {
     pub value: String,
     /// The line of the file on which it starts, from 1.
     pub line: usize,
+    /// Identifies the path of its section in a YAML file.
+    pub path: Option<u64>,
+    /// Whether a later file replaces it. `value` is then the later one, or empty.
+    pub is_replaced: bool,
 }
 
 /// Parses names and values like Java's `Properties.load`, and trims the values like Kafka.
@@ -45,6 +49,8 @@ pub(super) fn entries(text: &str, first_line: usize) -> Vec<Entry> {
             value = value.trim().trim_matches(QUOTES);
         }
         entries.push(Entry {
+            path: None,
+            is_replaced: false,
             name: unescape(name),
             value: unescape(value).trim().to_owned(),
             line,

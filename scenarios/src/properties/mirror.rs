@@ -161,7 +161,10 @@ impl Properties {
             for (rank, (prefix, start)) in prefixes(reader, flow.copied()).into_iter().enumerate() {
                 let Some(prefix) = prefix else { continue };
                 let (client, _) = start.split_once('.').unwrap_or_default();
-                for Entry { name, value, line } in last.values() {
+                for Entry {
+                    name, value, line, ..
+                } in last.values()
+                {
                     let Some(rest) = name.strip_prefix(&prefix) else {
                         continue;
                     };
@@ -181,7 +184,10 @@ impl Properties {
                 }
             }
         }
-        for Entry { name, value, line } in last.values().filter(|it| !handled.contains(&it.name)) {
+        for Entry {
+            name, value, line, ..
+        } in last.values().filter(|it| !handled.contains(&it.name))
+        {
             used += self.add_other(name, value, &format!("{file}:{line}"), !mirrors.is_empty());
         }
         Ok(used)

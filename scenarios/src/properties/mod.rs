@@ -3,16 +3,19 @@
 //! These files hold passwords. So no text of a file is kept or shown, except the name of a known
 //! setting, and the value of a simulated one if it is a number or an accepted word.
 
+mod deployment;
 mod export;
 mod java;
 mod librdkafka;
 mod mirror;
+mod overlay;
 mod quorum;
+mod release;
 mod versioned;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::PathBuf;
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
@@ -20,6 +23,7 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use java::Entry;
 use mirror::Reader;
+use overlay::Content;
 pub(crate) use quorum::UNPLACED;
 use versioned::{BY_VERSION, Owner, VersionedSetting};
 pub(crate) use yaml::looks_like_yaml;
@@ -28,7 +32,6 @@ use crate::diagnostic::LoadError;
 use crate::file::{ClientLibrary, ScenarioFile, Topic, parse_size};
 use crate::kafka::{fixed_default, is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::layer::{Layer, LayerKind};
-use crate::read::read_bytes;
 use crate::schema::SchemaNode;
 use crate::suggest::nearest;
 
@@ -91,7 +94,12 @@ fn is_default(default: &str, value: &str) -> bool {
 }
 
 /// The key of Docker Compose that names another file with settings.
-pub(crate) const ENV_FILE: &str = "env_file";
+const ENV_FILE: &str = "env_file";
+const VERSION: &str = "version";
+const BROKERS: &str = "brokers";
+
+/// The names of unused settings that Kafka lacks, because they describe a deployment.
+pub(crate) const DEPLOYMENT_NAMES: [&str; 3] = [ENV_FILE, VERSION, BROKERS];
 
 /// A setting of the user that could change the result, and does not take effect. It holds no secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -166,6 +174,9 @@ pub(crate) struct Properties {
     /// A file whose producer settings have a name that only librdkafka has.
     librdkafka_file: Option<String>,
     versioned: Vec<VersionedSetting>,
+    pub(crate) deployment: deployment::Deployment,
+    /// `FILE:LINE` of each client setting without the prefix `producer.` or `consumer.`.
+    pub(crate) unprefixed: BTreeSet<String>,
 }
 
 impl Properties {
@@ -210,8 +221,7 @@ impl Properties {
         is_overridden: impl Fn(&Layer) -> bool,
         is_ignored: impl Fn(&str) -> bool,
     ) -> Vec<String> {
-        if self.simulated.is_empty() && self.not_simulated.is_empty() && self.file_notes.is_empty()
-        {
+        if self.files.is_empty() {
             return Vec::new();
         }
         let layers = self.simulated.values().flat_map(|it| &it.layers);
@@ -231,12 +241,13 @@ impl Properties {
             list("not settings of Kafka", &self.unknown),
             list("overridden by the scenario, --set or --vary", overridden),
         ];
-        lists
-            .into_iter()
-            .flatten()
-            .chain(self.file_notes.clone())
+        let total = (count > 0).then(|| format!("{} of {count} settings are used", used.count()));
+        let account = [total].into_iter().chain(lists).flatten().join("; ");
+        self.file_notes
+            .iter()
+            .cloned()
             .chain(self.other_controller(profiles).map(|it| it.reason))
-            .chain([format!("{} of {count} settings are used", used.count())])
+            .chain((!account.is_empty()).then_some(account))
             .map(|note| format!("--properties: {note}"))
             .collect()
     }
@@ -249,7 +260,17 @@ impl Properties {
             .filter(|_| !profiles.iter().any(fits));
         let skipped = self.skipped_on_brokers.iter().map(|(it, _)| it);
         let unused = self.unused.iter().chain(skipped);
-        unused.cloned().chain(controller)
+        let versions = self.deployment.other_versions(profiles, self.has_zookeeper);
+        unused.cloned().chain(controller).chain(versions)
+    }
+
+    /// Returns the override that selects the version of the files; `None` if they name none.
+    pub(crate) fn profile_layer(&self) -> Option<Layer> {
+        let (profile, place) = self.deployment.profile(self.has_zookeeper)?;
+        Some(Layer {
+            place: place.to_owned(),
+            ..Layer::of_override(LayerKind::Property, "compare", profile.name())
+        })
     }
 
     /// Reports the settings that differ from their default in the version of one of the `specs`.
@@ -266,7 +287,7 @@ impl Properties {
     }
 
     /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
-    /// suggests the profile of the brokers' protocol version, or else the newest.
+    /// suggests the profile of the brokers' version or protocol version, or else the newest.
     fn other_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
         let has_zookeeper = self.has_zookeeper?;
         let (name, wanted, simulated) = if has_zookeeper {
@@ -280,9 +301,13 @@ impl Properties {
         let limit = self
             .protocol_version
             .map(|(major, minor)| vec![major.into(), minor.into(), u32::MAX]);
+        let suggested = match self.deployment.profile(self.has_zookeeper) {
+            Some((profile, _)) if profile.controller.has_zookeeper() == has_zookeeper => profile,
+            _ => Profile::latest(limit.as_deref(), Some(has_zookeeper)),
+        };
         let reason = format!(
             "the settings are for {wanted}, but {simulated} is simulated under {others}; use a profile such as --profile {}",
-            Profile::latest(limit.as_deref(), Some(has_zookeeper)).name()
+            suggested.name()
         );
         Some(UnusedSetting::new(name, &self.controller_file, &reason))
     }
@@ -302,38 +327,53 @@ impl Properties {
         layers
     }
 
-    /// Adds the settings of one more file. Fails if `scenario` uses none of them.
-    pub(crate) fn read(&mut self, path: &Path, scenario: &ScenarioFile) -> Result<(), LoadError> {
-        let file = path.display().to_string();
+    /// Adds the settings of more files. Fails if `scenario` uses nothing of one file.
+    pub(crate) fn read(
+        &mut self,
+        paths: &[PathBuf],
+        scenario: &ScenarioFile,
+    ) -> Result<(), LoadError> {
+        let mut files = Vec::new();
+        for path in paths {
+            files.push((path.display().to_string(), Content::read(path)?));
+        }
+
+        overlay::replace_entries(&mut files);
+        self.deployment.add(&overlay::take_components(&mut files));
+        for (file, content) in files {
+            self.add_file(file, content, scenario)?;
+        }
+        Ok(())
+    }
+
+    fn add_file(
+        &mut self,
+        file: String,
+        content: Content,
+        scenario: &ScenarioFile,
+    ) -> Result<(), LoadError> {
         self.files.push(file.clone());
-        // Java reads Latin-1. Any text that matters here is ASCII, and so the same in UTF-8.
-        let bytes = read_bytes(path, "a file with settings", |_| None)?;
-        let text = String::from_utf8_lossy(&bytes);
-        let text = text.trim_start_matches('\u{FEFF}');
-        let is_yaml = path
-            .extension()
-            .is_some_and(|it| it == "yaml" || it == "yml")
-            || text.starts_with('{')
-            || looks_like_yaml(text);
-        let mut used = 0;
+        let earlier_unused = self.unused.len();
+        let mut used = usize::from(self.deployment.files.contains(&file));
         let mut has_env_file = false;
         let mut has_only_other_topics = false;
         let had_zookeeper = self.has_zookeeper;
-        let mut sections = if is_yaml {
-            let found = yaml::find(text)
-                .map_err(|error| LoadError::in_file(&file, error.to_string(), None))?;
-            has_env_file = found.has_env_file;
-            let is_own = |name: &str| scenario.topics.iter().any(|it| it.name == name);
-            has_only_other_topics =
-                !found.topics.is_empty() && !found.topics.iter().any(|it| is_own(&it.0));
-            used += self.add_resources(&found, &file, scenario)?;
-            found.sections
-        } else {
-            let entries = java::entries(text, 1);
-            for Entry { name, line, .. } in ambiguous_entries(&entries, scenario) {
-                self.note_unused(name, &format!("{file}:{line}"), AMBIGUOUS_HELP);
+        let is_yaml = matches!(content, Content::Yaml(_));
+        let mut sections = match content {
+            Content::Yaml(found) => {
+                has_env_file = found.has_env_file;
+                let is_own = |name: &str| scenario.topics.iter().any(|it| it.name == name);
+                has_only_other_topics =
+                    !found.topics.is_empty() && !found.topics.iter().any(|it| is_own(&it.0));
+                used += self.add_resources(&found, &file, scenario)?;
+                found.sections
             }
-            vec![entries]
+            Content::Java(entries) => {
+                for Entry { name, line, .. } in ambiguous_entries(&entries, scenario) {
+                    self.note_unused(name, &format!("{file}:{line}"), AMBIGUOUS_HELP);
+                }
+                vec![entries]
+            }
         };
         for entries in &mut sections {
             let is_broker = entries
@@ -353,12 +393,14 @@ impl Properties {
             }
         }
         let simulated = SchemaNode::section("settings").key_names();
+        // Most sections of a YAML file are about other things.
         sections.retain(|entries| {
-            entries.iter().any(|Entry { name, .. }| {
-                is_known(name)
-                    || name == "min.isr"
-                    || simulated.iter().any(|it| is_typo_of(name, it))
-            })
+            !is_yaml
+                || entries.iter().any(|Entry { name, .. }| {
+                    is_known(name)
+                        || name == "min.isr"
+                        || simulated.iter().any(|known| is_typo_of(name, known))
+                })
         });
 
         for entries in &sections {
@@ -370,7 +412,19 @@ impl Properties {
         if used > 0 {
             return Ok(());
         }
-        let help = if has_env_file {
+
+        let hint = self.unused[earlier_unused..]
+            .iter()
+            .find(|unused| [MISSPELT, OTHER_NAME].contains(&unused.reason.as_str()))
+            .map(|unused| {
+                format!(
+                    "{} is not a setting of Kafka; did you mean \"{}\"?",
+                    unused.place, unused.name
+                )
+            });
+        let help = if let Some(hint) = &hint {
+            hint
+        } else if has_env_file {
             ENV_FILE_HELP
         } else if has_only_other_topics {
             "no topic of the scenario has the name of a topic in this file; rename the scenario's topic"
@@ -380,7 +434,7 @@ impl Properties {
             .any(|it| it.reason == mirror::WRONG_PREFIX)
         {
             mirror::WRONG_PREFIX
-        } else if sections.is_empty()
+        } else if !sections.iter().flatten().any(is_known_entry)
             && self.not_simulated.is_empty()
             && self.not_applicable.is_empty()
         {
@@ -405,9 +459,6 @@ impl Properties {
             self.unused
                 .push(UnusedSetting::new(ENV_FILE, file, ENV_FILE_HELP));
         }
-        self.file_notes.extend(found.version_line.map(|line| {
-            format!("{file}:{line}: `version` is not read; --profile selects the version of Kafka")
-        }));
         let mut used = self.add_topics(&found.topics, file, scenario)?;
         for pool in &found.pools {
             self.controllers.add_pool(pool, file);
@@ -438,6 +489,10 @@ impl Properties {
             .iter()
             .filter(|it| std::ptr::eq(last[it.name.as_str()], *it))
         {
+            if entry.is_replaced {
+                used += 1;
+                continue;
+            }
             let place = format!("{file}:{}", entry.line);
             if !is_known(&entry.name) {
                 self.add_unknown(&entry.name, &place);
@@ -478,6 +533,9 @@ impl Properties {
                 if let Some(schema) = SchemaNode::section(section).key(name).filter(|_| applies) {
                     let key = format!("{section}.{name}");
                     self.insert(&key, 0, &entry.value, schema, &place, scenario)?;
+                    if owner != BROKER && name == entry.name {
+                        self.unprefixed.insert(place.clone());
+                    }
                     is_simulated = true;
                     used += 1;
                 } else {
@@ -520,7 +578,18 @@ impl Properties {
             .all(|own| topics.iter().any(|it| it.0 == own.name));
         let mut used = 0;
         for (topic, entries) in topics {
-            for Entry { name, value, line } in entries {
+            for Entry {
+                name,
+                value,
+                line,
+                is_replaced,
+                ..
+            } in entries
+            {
+                if *is_replaced {
+                    used += 1;
+                    continue;
+                }
                 let place = format!("{file}:{line}");
                 let schema = SchemaNode::section("topic")
                     .key(name)
@@ -812,6 +881,13 @@ fn is_known(name: &str) -> bool {
     is_setting(name)
         || is_settings_key(name)
         || split_client(name).is_some_and(|(client, name)| is_setting_of(client, name))
+}
+
+/// Whether a setting marks its owner as a broker. Clients lack it, and tools also connect to ZooKeeper.
+fn is_only_for_brokers(name: &str) -> bool {
+    is_setting_of(BROKER, name)
+        && !name.starts_with("zookeeper.")
+        && !CLIENTS.iter().any(|client| is_setting_of(client, name))
 }
 
 fn is_broker_setting(name: &str) -> bool {

@@ -2,13 +2,17 @@
 //!
 //! Charts differ in where they put settings, so the search follows the shape of a value, not its path.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
+use super::deployment::{self, Component};
 use super::java::{self, Entry, QUOTES};
 use super::mirror::{Reader, TASKS_MAX};
+use super::release::is_broker_image;
+use super::{is_only_for_brokers, setting_name};
 use crate::kafka::is_setting;
 
 const DEPTH_MAX: usize = 64;
@@ -30,6 +34,21 @@ pub(super) enum YamlError {
     TooLarge,
 }
 
+/// A hash of the keys that lead to a node, and of the name of its Kubernetes resource.
+pub(super) type PathId = u64;
+
+fn child_path(parent: PathId, step: impl Hash) -> PathId {
+    let mut hasher = DefaultHasher::new();
+    (parent, step).hash(&mut hasher);
+    hasher.finish()
+}
+
+fn set_path(entries: &mut [Entry], path: PathId) {
+    for entry in entries {
+        entry.path.get_or_insert(path);
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Found {
     /// The entries of each mapping, list or embedded file that may hold settings.
@@ -42,8 +61,10 @@ pub(super) struct Found {
     pub has_zookeeper: Option<bool>,
     /// Whether a Compose service that may be a broker takes variables from another file.
     pub has_env_file: bool,
-    /// The line of `spec.kafka.version` in a Strimzi resource.
-    pub version_line: Option<usize>,
+    pub components: Vec<(PathId, Component)>,
+    /// The texts and lists that replace all settings at their path in an earlier file.
+    pub replaced_whole: BTreeSet<PathId>,
+    file: String,
     pub pools: Vec<Pool>,
 }
 
@@ -82,10 +103,13 @@ pub(crate) fn looks_like_yaml(text: &str) -> bool {
     })
 }
 
-pub(super) fn find(text: &str) -> Result<Found, YamlError> {
-    let mut found = Found::default();
+pub(super) fn find(text: &str, file: &str) -> Result<Found, YamlError> {
+    let mut found = Found {
+        file: file.to_owned(),
+        ..Found::default()
+    };
     for document in parse(text)? {
-        found.visit(&document, "", "");
+        found.visit(&document, "", "", 0);
     }
     Ok(found)
 }
@@ -179,6 +203,16 @@ impl Node {
         }
     }
 
+    /// Follows keys that are joined by dots.
+    fn descendant(&self, path: &str) -> Option<&Node> {
+        path.split('.').try_fold(self, Node::get)
+    }
+
+    /// Whether a chart of Kafka may have its values here, below `key`.
+    fn is_chart(&self, key: &str) -> bool {
+        key == "kafka" || key.is_empty() && self.get("kafka").is_none()
+    }
+
     fn text_at(&self, key: &str) -> Option<&str> {
         self.get(key)?.text()
     }
@@ -247,8 +281,7 @@ impl Node {
                 has_role("broker"),
             )
         } else {
-            let is_chart = key == "kafka" || key.is_empty() && self.get("kafka").is_none();
-            let nodes = self.get("controller").filter(|_| is_chart)?;
+            let nodes = self.get("controller").filter(|_| self.is_chart(key))?;
             (
                 nodes.get("replicaCount")?,
                 nodes.text_at("controllerOnly") != Some("true"),
@@ -302,6 +335,8 @@ impl Node {
             name: name.trim().to_owned(),
             value: value.trim().to_owned(),
             line: self.line,
+            path: None,
+            is_replaced: false,
         }
     }
 }
@@ -370,15 +405,96 @@ impl Found {
     }
 
     /// Searches the value of `key`. `prefix` is `producer.` or `consumer.` below a key of that name.
-    fn visit(&mut self, node: &Node, key: &str, prefix: &str) {
+    fn visit(&mut self, node: &Node, key: &str, prefix: &str, path: PathId) {
+        let resource =
+            ["kind", "metadata.namespace", "metadata.name"].map(|key| node.descendant(key)?.text());
+        let path = if node.get("metadata").is_some() {
+            child_path(0, resource)
+        } else {
+            path
+        };
+
+        let first_section = self.sections.len();
+        let first_topic = self.topics.len();
+        let first_connect = self.connect.len();
+        self.visit_value(node, key, prefix, path);
+
+        for (name, entries) in &mut self.topics[first_topic..] {
+            set_path(entries, child_path(path, name));
+        }
+        for (index, (_, entries)) in self.connect[first_connect..].iter_mut().enumerate() {
+            set_path(entries, child_path(path, index));
+        }
+        if matches!(node.value, Value::Mapping(_)) {
+            self.add_component(node, key, path, first_section);
+        }
+    }
+
+    /// Returns the entries of all sections, topics and connectors.
+    pub(super) fn groups(&mut self) -> impl Iterator<Item = &mut Vec<Entry>> {
+        let topics = self.topics.iter_mut().map(|(_, entries)| entries);
+        let connect = self.connect.iter_mut().map(|(_, entries)| entries);
+        self.sections.iter_mut().chain(topics).chain(connect)
+    }
+
+    /// Stores a mapping that may describe brokers. Its settings are the sections from `first_section` on.
+    fn add_component(&mut self, node: &Node, key: &str, path: PathId, first_section: usize) {
+        let values = BTreeMap::from_iter(deployment::KEYS.into_iter().filter_map(|key| {
+            let child = node.descendant(key)?;
+            let text = child.text()?.to_owned();
+            Some((
+                key,
+                deployment::Value {
+                    text,
+                    file: self.file.clone(),
+                    line: child.line,
+                },
+            ))
+        }));
+        let entries = || self.sections[first_section..].iter().flatten();
+        // The image of a parent chart is not that of its subchart.
+        let has_settings = node.get("kafka").is_none()
+            && entries().any(|entry| is_only_for_brokers(&setting_name(&entry.name)));
+        if values.is_empty() && !has_settings {
+            return;
+        }
+
+        let has_broker_role = match node.get("spec").filter(|spec| spec.get("roles").is_some()) {
+            Some(spec) => Some(
+                spec.elements("roles")
+                    .any(|role| role.text() == Some("broker")),
+            ),
+            None => entries()
+                .find(|entry| setting_name(&entry.name) == "process.roles")
+                .map(|roles| roles.value.contains("broker")),
+        };
+        let component = Component {
+            values,
+            is_named_kafka: is_broker_image(key),
+            is_chart: node.is_chart(key),
+            is_service: path == child_path(child_path(0, "services"), key),
+            has_settings,
+            has_broker_role,
+            files: [self.file.clone()].into(),
+        };
+        self.components.push((path, component));
+    }
+
+    fn visit_value(&mut self, node: &Node, key: &str, prefix: &str, path: PathId) {
+        // Compose and Kubernetes merge lists of variables by name. An empty document replaces nothing.
+        if !matches!(node.value, Value::Mapping(_)) && !matches!(key, "environment" | "env" | "") {
+            self.replaced_whole.insert(path);
+        }
+
         let lower_key = key.to_lowercase();
         let is_for_settings = lower_key.contains("config") || lower_key.ends_with("properties");
         let mut entries = match &node.value {
             Value::Text(text) if is_for_settings => java::entries(text, node.line),
             Value::Text(text) => node.overrides(text),
             Value::List(elements) => {
-                for element in elements {
-                    self.visit(element, "", prefix);
+                for (index, element) in elements.iter().enumerate() {
+                    let step = element.text_at("name").ok_or(index);
+                    self.visit(element, "", prefix, child_path(path, step));
                 }
                 elements.iter().filter_map(|it| it.as_entry()).collect()
             }
@@ -386,12 +502,6 @@ impl Found {
                 let kind = node.text_at("kind").unwrap_or_default();
                 if kind == "KafkaTopic" {
                     return self.topics.push(node.as_topic(None));
-                }
-                if kind == "Kafka" {
-                    let version = node
-                        .get("spec")
-                        .and_then(|it| it.get("kafka")?.get("version"));
-                    self.version_line = self.version_line.or(version.map(|it| it.line));
                 }
                 if let Some(chart) = node.get("provisioning")
                     && chart.text_at("enabled") != Some("false")
@@ -420,12 +530,13 @@ impl Found {
                 self.has_env_file |= may_be_broker && children.contains_key("env_file");
                 for (key, child) in children {
                     let had_zookeeper = self.has_zookeeper;
+                    let path = child_path(path, key);
                     match key.as_str() {
                         // Compose ignores `x-` keys. They hold anchors, which services may override.
                         key if key.starts_with("x-") || SKIPPED_KEYS.contains(&key) => {}
-                        "producer" => self.visit(child, key, "producer."),
-                        "consumer" => self.visit(child, key, "consumer."),
-                        _ => self.visit(child, key, prefix),
+                        "producer" => self.visit(child, key, "producer.", path),
+                        "consumer" => self.visit(child, key, "consumer.", path),
+                        _ => self.visit(child, key, prefix, path),
                     }
                     // A chart beside Kafka's may have its own ZooKeeper.
                     if key != "kafka" && children.contains_key("kafka") {
@@ -461,6 +572,7 @@ impl Found {
             entry.name.insert_str(0, prefix);
         }
         if !entries.is_empty() {
+            set_path(&mut entries, path);
             self.sections.push(entries);
         }
     }

@@ -6,6 +6,7 @@ mod cases;
 mod client_files;
 mod clusters;
 mod connections;
+mod deployments;
 mod documentation;
 mod dropped_packets;
 mod errors;

@@ -181,7 +181,7 @@ fn a_setting_about_replication_applies_or_is_unused() {
             "",
         ),
         (chart, ""),
-        (strimzi, ""),
+        (strimzi, "version"),
     ] {
         let unused = read(text).unused_settings(&[]);
         let names = String::from_iter(unused.into_iter().map(|it| it.name));
@@ -206,7 +206,6 @@ fn a_setting_about_replication_applies_or_is_unused() {
         assert!(unused.reason.contains("Kafka lacks"), "{unused:?}");
     }
     assert_eq!(min_isr(&read(chart)), Some(3));
-    assert!(read(strimzi).notes(&[])[0].contains("--profile selects"));
 
     let axis: Axis = "min.insync.replicas=1,2".parse().unwrap();
     let notes = with_file(&load("gate", ""), "strimzi.yaml").notes(&[axis]);

@@ -83,7 +83,7 @@ fn row(
                 format!("task {} {}", it.task, describe(backlog)).into()
             }
             (_, Progress::KeepsUp(_)) if unprocessed > 0 => {
-                format!("{} never processed", count(unprocessed)).into()
+                format!("{} never completed", count(unprocessed)).into()
             }
             _ => describe(backlog).into(),
         },
@@ -175,25 +175,47 @@ pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     blocks
 }
 
-/// Returns a clause for each reason why share groups never processed some records.
+/// Returns a clause for each reason why share groups never completed some records.
 pub(crate) fn unprocessed(details: &Details) -> Vec<String> {
     details.clauses(|run| {
-        let partitions = run
-            .summary
+        run.summary
             .lag
             .readers
-            .values()
-            .flat_map(|it| &it.partitions);
-        let affected = partitions.filter(|it| it.unprocessed > 0);
-        affected
-            .map(|it| why_unprocessed(run, it))
+            .iter()
+            .flat_map(|(name, reader)| {
+                let affected = reader
+                    .partitions
+                    .iter()
+                    .filter(|partition| partition.unprocessed > 0);
+                affected.map(|partition| why_unprocessed(run, name, partition))
+            })
             .unique()
             .map(String::from)
             .collect()
     })
 }
 
-fn why_unprocessed(run: &RunDetails, partition: &PartitionLag) -> &'static str {
+/// Whether acknowledgements came too late, and a member of the group needs longer for a full poll than its lock lasts.
+fn outlasts_lock(run: &RunDetails, name: &str) -> bool {
+    let Some(group) = run
+        .spec
+        .lag
+        .share_groups
+        .iter()
+        .find(|group| group.name == name)
+    else {
+        return false;
+    };
+    let lock_ms = group.settings.record_lock_duration_ms.as_millis() as f64;
+    let mut members = group.process_times.iter().zip(&group.record_process_times);
+    run.summary.lag.groups.refused > 0
+        && members.any(|(per_poll, per_record)| {
+            ms(per_poll.as_nanos()) + ms(per_record.as_nanos()) * f64::from(group.max_records)
+                >= lock_ms
+        })
+}
+
+fn why_unprocessed(run: &RunDetails, group: &str, partition: &PartitionLag) -> &'static str {
     let (spec, topic) = (&run.spec, &run.log.layout.partitions[partition.index].topic);
     let has_retention = spec
         .topics
@@ -202,7 +224,9 @@ fn why_unprocessed(run: &RunDetails, partition: &PartitionLag) -> &'static str {
     let mut effects = spec.faults.iter().map(|it| &it.effect);
     let deletes_by_hand =
         effects.any(|it| matches!(it, Effect::Partition(_, PartitionAction::DeleteRecords)));
-    if !partition.has_deleted {
+    if !partition.has_deleted && outlasts_lock(run, group) {
+        "the members processed records for longer than their lock (share.record.lock.duration.ms), so the records were delivered again, up to the delivery limit"
+    } else if !partition.has_deleted {
         "the unprocessed records had too many deliveries, unless an offset reset or a truncated log skipped them"
     } else if has_retention && !deletes_by_hand {
         "the topic's retention deleted some records before the share group had processed them"

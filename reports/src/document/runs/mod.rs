@@ -516,6 +516,18 @@ fn reproduce(results: &Results, repeatability: &str) -> Section {
             .map(|(option, file)| format!("{option} {file}:"));
         Block::command(&label.unwrap_or_default(), layer.text())
     });
+    // The report's reader may lack the files of `--properties`.
+    let layers = plan.scenario.layers().iter();
+    let settings = Vec::from_iter(
+        layers
+            .filter(|layer| layer.is_from_settings_file())
+            .map(|layer| layer.text()),
+    );
+    let files = files.chain(
+        (!settings.is_empty())
+            .then(|| Block::command("Settings from --properties:", &settings.join("\n"))),
+    );
+
     let about = plan.scenario.file().about().split("\n\n");
     let blocks = about.map(str::trim).map(Block::text).chain([
         Block::command("All runs:", &results.command),

@@ -40,7 +40,7 @@ metrics! {
     IsrShrinks, "isr_shrinks", Some("ISR removals"), Count, Mean, EndOfLoad, Controller, Harm, ISR_CHECKED,
         |s| count(s.isr_shrinks),
         "Replicas removed from an ISR, by leaders or by the controller.";
-    IsrShrinksByLeader, "isr_shrinks_by_leader", Some("IsrShrinks"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
+    IsrShrinksByLeader, "isr_shrinks_by_leader", Some("removals by leaders"), Count, Mean, EndOfLoad, Controller, Unobserved, ISR_CHECKED,
         |s| count(s.isr_shrinks_by_leader),
         "Times a leader removed replicas from its ISR. `IsrShrinksPerSec` counts only these.";
     IsrExpands, "isr_expands", Some("ISR joins"), Count, Mean, EndOfLoad, Controller, Harm, FOLLOWED,
@@ -489,7 +489,7 @@ metrics! {
     ShareGroupsBehind, "share_groups_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |s| count(s.lag.share_groups().filter(|group| group.backlog.progress().is_behind()).count() as u64),
         "Share groups that are behind at the end.";
-    ShareRecordsUnprocessed, "share_records_unprocessed", Some("never processed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
+    ShareRecordsUnprocessed, "share_records_unprocessed", Some("never completed"), Count, Mean, Settled, ShareGroups, Unobserved, GROUP_LOADED,
         |s| signed(s.lag.share_groups().map(ReaderSummary::unprocessed).sum()),
         "Records that share groups skipped because of retention, a reset or the delivery limit. No member accepted or rejected them in time.";
     LagRecordsUnread, "lag_records_unread", Some("without a mirror"), Count, Mean, EndOfLoad, Readers, Unobserved, LAG,
