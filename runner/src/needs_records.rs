@@ -52,7 +52,7 @@ pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> 
     let mut checks = Vec::new();
     for table in tables {
         let clones = producers.by_ref().take(table.count.unwrap_or(1));
-        let offered: u64 = clones.map(|counts| counts.offered).sum();
+        let offered: u64 = clones.map(|counts| counts.records.offered).sum();
         let reason = if offered == 0 {
             "it offered no record before the load ended"
         } else if writes_nothing {

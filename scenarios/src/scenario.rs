@@ -646,7 +646,7 @@ impl Scenario {
             .find_map(|it| match &it.check {
                 Check::Metrics {
                     condition,
-                    topic: None,
+                    subset: None,
                 } => condition.rising_metric(summary),
                 _ => None,
             })

@@ -340,9 +340,13 @@ pub(crate) fn summary() -> RunSummary {
         fetches: 5_000,
         fetches_delayed: 10,
         history: Findings {
-            producers: vec![isrlab_sim::history::ProducerCounts {
-                offered: 2,
+            producers: vec![isrlab_sim::history::ProducerFindings {
+                records: isrlab_sim::history::RecordCounts {
+                    offered: 2,
+                    ..Default::default()
+                },
                 acknowledged: 2,
+                ..Default::default()
             }],
             health,
             latency,

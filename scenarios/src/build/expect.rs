@@ -8,7 +8,7 @@ use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
 use isrlab_sim::protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::spec::PartitionRef;
 use isrlab_sim::summary::metric::Component;
-use isrlab_sim::summary::{METRICS, Metric, PropertyHistory};
+use isrlab_sim::summary::{METRICS, Metric, PropertyHistory, Subset};
 use itertools::Itertools;
 
 use super::{Blueprint, check_order, check_replica, find};
@@ -248,7 +248,7 @@ impl CheckBuilder<'_> {
         let Some(topic) = &self.table.of else {
             return Ok(Check::Metrics {
                 condition,
-                topic: None,
+                subset: None,
             });
         };
         if let Some(metric) = condition
@@ -266,7 +266,17 @@ impl CheckBuilder<'_> {
         }
         Ok(Check::Metrics {
             condition,
-            topic: Some(self.blueprint.topic(Some(topic), self.at, "of")?),
+            subset: Some(self.topic(topic)?),
+        })
+    }
+
+    fn topic(&self, name: &str) -> Result<Subset, Problem> {
+        let index = self.blueprint.topic(Some(name), self.at, "of")?;
+        let first = self.blueprint.global_partition((index, 0)).0;
+        let count = self.blueprint.topics[index].partitions.len() as u32;
+        Ok(Subset::Topic {
+            index,
+            partitions: first..first + count,
         })
     }
 

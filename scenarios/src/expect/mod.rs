@@ -14,7 +14,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Operator};
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
-use isrlab_sim::summary::{ReadAt, RunSummary};
+use isrlab_sim::summary::{ReadAt, RunSummary, Subset};
 pub use margin::Margin;
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
@@ -45,8 +45,8 @@ pub(crate) enum Check {
     Dropped,
     Metrics {
         condition: Condition<RunQuantity>,
-        /// The index of a topic; `None` for the whole cluster.
-        topic: Option<usize>,
+        /// The records in `of`; `None` for the whole cluster.
+        subset: Option<Subset>,
     },
     Sample(SampleCheck),
     Events(EventCheck),
@@ -157,7 +157,7 @@ impl Expectation {
     pub fn bounds(&self, metric: MetricId) -> Option<(f64, f64)> {
         let Check::Metrics {
             condition,
-            topic: None,
+            subset: None,
         } = &self.check
         else {
             return None;
@@ -290,9 +290,9 @@ impl Expectation {
 
     fn margins(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Vec<Margin> {
         match &self.check {
-            Check::Metrics { condition, topic } => {
-                let of_topic = topic.map(|topic| summary.for_topic(topic));
-                condition.margins(of_topic.as_ref().unwrap_or(summary))
+            Check::Metrics { condition, subset } => {
+                let selected = subset.as_ref().map(|subset| summary.select(subset));
+                condition.margins(selected.as_ref().unwrap_or(summary))
             }
             _ => observer
                 .samples
@@ -322,9 +322,9 @@ impl Expectation {
 
     fn compare(&self, summary: &RunSummary, observer: &ExpectationObserver) -> (Status, String) {
         match &self.check {
-            Check::Metrics { condition, topic } => {
-                let of_topic = topic.map(|topic| summary.for_topic(topic));
-                condition.evaluate(of_topic.as_ref().unwrap_or(summary))
+            Check::Metrics { condition, subset } => {
+                let selected = subset.as_ref().map(|subset| summary.select(subset));
+                condition.evaluate(selected.as_ref().unwrap_or(summary))
             }
             Check::Sample(SampleCheck { at, .. }) | Check::ViolatesAt { at, .. }
                 if *at > observer.end_of_load =>

@@ -1,4 +1,4 @@
-//! Finds out whether any record met a fault. If none did, the waits of a run say nothing about its faults.
+//! Finds out which producers had a record that met a fault. The waits of the others say nothing about the faults.
 //!
 //! A record *meets* a fault if it is offered or waits while the fault is active.
 
@@ -6,14 +6,16 @@ use std::ops::Range;
 
 use super::CheckerConfig;
 use crate::engine::SimTime;
-use crate::event::{PartitionIndex, Scope};
+use crate::event::{PartitionIndex, Scope, Stream};
 use crate::spec::Node;
 
-/// The faults that no record has met so far.
+/// The faults, and the producers that have not met any so far.
 #[derive(Clone, Debug)]
 pub(super) struct Exposure {
-    /// By partition: the periods with an active fault, in order and without overlaps. Empty once a record has met one.
+    /// By partition: the periods with an active fault, in order and without overlaps. Empty once every producer has met one.
     periods: Vec<Vec<Range<SimTime>>>,
+    /// By producer: the scenario has faults, and none of its records has met any.
+    pub misses: Vec<bool>,
 }
 
 impl Exposure {
@@ -26,12 +28,13 @@ impl Exposure {
         };
         Exposure {
             periods: vec![Vec::new(); partitions],
+            misses: vec![has_faults; config.producers.len()],
         }
     }
 
     /// Whether the scenario has faults, and no record has met any.
     pub(super) fn misses_faults(&self) -> bool {
-        !self.periods.is_empty()
+        !self.periods.is_empty() && !self.misses.contains(&false)
     }
 
     /// Handles the start of the fault with this index in `config`.
@@ -65,15 +68,20 @@ impl Exposure {
         }
     }
 
-    /// Handles a record of `partition` whose wait has ended.
+    /// Handles a record of `stream` whose wait has ended.
     #[inline]
-    pub(super) fn on_wait(&mut self, partition: PartitionIndex, wait: Range<SimTime>) {
-        let Some(periods) = self.periods.get(partition.index()) else {
+    pub(super) fn on_wait(&mut self, stream: Stream, wait: Range<SimTime>) {
+        if !self.misses[stream.producer as usize] {
             return;
-        };
+        }
+
+        let periods = &self.periods[stream.partition];
         let latest = periods.iter().rfind(|period| period.start <= wait.end);
         if latest.is_some_and(|period| wait.start < period.end) {
-            self.periods = Vec::new();
+            self.misses[stream.producer as usize] = false;
+            if !self.misses.contains(&true) {
+                self.periods = Vec::new();
+            }
         }
     }
 }

@@ -3,7 +3,11 @@
 //! The final log of a partition is the log of its elected leader when the run ends. An allowance
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
-use super::{Health, LatencyDistribution, LatencyQuantiles, Outages, Overview, Recovery};
+use std::collections::BTreeMap;
+
+use super::{
+    Health, LatencyDistribution, LatencyQuantiles, Outages, Overview, ProducerFindings, Recovery,
+};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Allowance, Cause, Evaluation, Evaluations, PartitionIndex};
 use crate::properties::Property;
@@ -15,7 +19,11 @@ pub struct Findings {
     /// The outcomes of all records.
     pub records: RecordCounts,
     /// In the order of [`super::CheckerConfig::producers`].
-    pub producers: Vec<ProducerCounts>,
+    pub producers: Vec<ProducerFindings>,
+    /// The number of records at time 0, for each partition that had any.
+    pub stored: BTreeMap<PartitionIndex, u64>,
+    /// These are the results of some producers, whose share of a loss is not known. Never set for a whole run.
+    pub has_unknown_losses: bool,
     /// The scenario has faults, but no record was offered or waited while one was active.
     pub misses_faults: bool,
     /// What consumers read, read again or missed.
@@ -92,15 +100,6 @@ pub struct RecordCounts {
     pub duplicated: u64,
     /// Records that a follower kept although its new leader had others at their offsets.
     pub diverged: u64,
-}
-
-/// The records of one producer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ProducerCounts {
-    /// Records that its application passed to it.
-    pub offered: u64,
-    /// Records that it reported as successful.
-    pub acknowledged: u64,
 }
 
 /// Counts of records, summed over all consumers.

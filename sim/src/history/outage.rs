@@ -70,6 +70,15 @@ impl Timeline {
             wait_max: sum.wait_max.max(it.wait_max),
             blocked_by: sum.blocked_by.max(it.blocked_by),
         };
+        if let [only] = &mut self.listed[first..end] {
+            *only = merge(outage, *only);
+            return;
+        }
+
+        // Most timelines get one outage, and a run can have one for each producer and partition.
+        if self.listed.is_empty() {
+            self.listed.reserve_exact(1);
+        }
         let merged = self.listed.drain(first..end).fold(outage, merge);
         self.listed.insert(first, merged);
         if self.listed.len() > OUTAGES_MAX {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::acks_log::AcksLog;
+use super::authors::Authors;
 use super::commits::Commits;
 use super::mirror::MirrorHistory;
 use super::offers::Offer;
@@ -40,6 +41,7 @@ pub(super) struct PartitionHistory {
     pub incomplete_by: Vec<Cause>,
     /// The records that leaders appended for producers, with their `acks` settings.
     pub written: AcksLog,
+    pub authors: Authors,
     /// The records that retention deleted.
     pub expired: Reader,
     /// Each consumer's index and its reads, sorted by that index.
@@ -50,8 +52,9 @@ pub(super) struct PartitionHistory {
 }
 
 impl PartitionHistory {
-    pub(super) fn new(info: &PartitionInfo) -> Self {
+    pub(super) fn new(info: &PartitionInfo, partitions: usize) -> Self {
         PartitionHistory {
+            authors: Authors::new(partitions),
             replicas: Replicas::new(&info.brokers, info.min_insync_replicas),
             ..Self::default()
         }
@@ -182,6 +185,7 @@ impl HistoryChecker {
                 let history = &mut self.partitions[partition];
                 history.written.add(span, Acks::All);
                 self.findings.records.stored += span.records();
+                *self.findings.stored.entry(partition).or_default() += span.records();
                 self.acknowledged += span.records();
             }
             RecordEvent::Expired { partition, span } => {
@@ -244,7 +248,9 @@ impl HistoryChecker {
     /// Counts records that an application passes to its producer now.
     #[inline]
     fn offer(&mut self, stream: Stream, records: u32) -> Offer {
-        self.findings.producers[stream.producer as usize].offered += u64::from(records);
+        self.findings.producers[stream.producer as usize]
+            .records
+            .offered += u64::from(records);
         self.waits.waiting += u64::from(records);
         self.findings.records.offered += u64::from(records);
         self.findings.overview.current().offered += u64::from(records);
@@ -284,6 +290,9 @@ impl HistoryChecker {
         commits.on_failure(Fate::Dropped);
         if !producer.mirror.is_empty() {
             self.findings.records.offered -= u64::from(records);
+            self.findings.producers[stream.producer as usize]
+                .records
+                .offered -= u64::from(records);
             return;
         }
         let limit = self.config.outage_threshold + producer.info.linger;
@@ -291,6 +300,9 @@ impl HistoryChecker {
             .add_unacknowledged(producer.info.acks, limit, self.now - offer.at, records);
         self.findings.overview.current().failed += u64::from(records);
         self.findings.records.failed += u64::from(records);
+        self.findings.producers[stream.producer as usize]
+            .records
+            .failed += u64::from(records);
     }
 
     /// Handles the callback of a batch. `fate` applies unless the batch must still be committed.
@@ -371,15 +383,22 @@ impl HistoryChecker {
             let open = std::mem::take(&mut stream.open);
             producer.spare.push(open);
         }
+
+        let own = &mut self.findings.producers[batch.stream.producer as usize];
         if outcome == Outcome::Acknowledged {
             self.acknowledged += records;
-            self.findings.producers[batch.stream.producer as usize].acknowledged += records;
-            self.in_transit += if acks == Acks::None { records } else { 0 };
+            own.acknowledged += records;
+            if acks == Acks::None {
+                self.in_transit += records;
+                own.records.pending += records;
+            }
             self.findings.overview.current().acknowledged += records;
         } else if outcome == Outcome::Withdrawn {
             self.findings.records.offered -= records;
+            own.records.offered -= records;
         } else {
             self.findings.records.failed += records;
+            own.records.failed += records;
             self.findings.overview.current().failed += records;
         }
         self.check_consistent(result.is_ok(), partition);
@@ -389,6 +408,8 @@ impl HistoryChecker {
     fn end_transit(&mut self, batch: Batch) {
         let rest = self.in_transit.checked_sub(batch.records.into());
         self.in_transit = rest.unwrap_or(0);
+        let own = &mut self.findings.producers[batch.stream.producer as usize].records;
+        own.pending = own.pending.saturating_sub(batch.records.into());
         self.check_consistent(rest.is_some(), batch.stream.partition);
     }
 
@@ -404,6 +425,9 @@ impl HistoryChecker {
         let history = &mut self.partitions[batch.stream.partition];
         history.commits.on_failure(fate);
         add_burst(&mut history.discarded, self.now, batch.records.into());
+        self.findings.producers[batch.stream.producer as usize]
+            .records
+            .lost += u64::from(batch.records);
     }
 
     #[inline(never)]
@@ -430,6 +454,16 @@ impl HistoryChecker {
         if duplicated > 0 {
             add_burst(&mut history.duplicates, now, duplicated);
         }
+
+        let own = &mut self.findings.producers[batch.stream.producer as usize];
+        own.appended += records;
+        own.records.duplicated += duplicated;
+        history.authors.add(span, batch.stream.producer, |written| {
+            let brokers = self.config.partitions[partition].brokers.iter();
+            let missing = brokers.flat_map(|&id| history.replicas.log(id).missing(written));
+            missing.flat_map(|span| [span.start, span.end]).collect()
+        });
+
         history.written.add(span, acks);
         match acks {
             Acks::None => history.commits.on_written(batch.stream.producer),

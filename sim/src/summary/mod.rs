@@ -12,6 +12,7 @@ mod lag;
 pub mod metric;
 mod operation;
 mod properties;
+mod subset;
 
 pub use backlog::{Backlog, Progress};
 pub use bottleneck::{Bottleneck, LimitKind};
@@ -22,6 +23,7 @@ pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSumma
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use operation::OperationSummary;
 pub use properties::PropertyHistory;
+pub use subset::Subset;
 
 use std::ops::Range;
 
@@ -341,20 +343,6 @@ impl RunSummary {
         let mut recent = self.wait_ends.range(entry(since_ns)..entry(u64::MAX));
         if !recent.any(|it| it.2 == end) && self.wait_ends.len() < WAIT_ENDS_MAX {
             self.wait_ends.insert(entry(now.as_nanos()));
-        }
-    }
-
-    /// Returns a copy whose timestamp statistics cover only one topic.
-    pub fn for_topic(&self, topic: usize) -> RunSummary {
-        let timestamps = self
-            .topic_timestamps
-            .get(topic)
-            .copied()
-            .unwrap_or_default();
-        RunSummary {
-            timestamps,
-            end_of_load: (self.end_of_load.as_ref()).map(|it| Box::new(it.for_topic(topic))),
-            ..self.clone()
         }
     }
 }

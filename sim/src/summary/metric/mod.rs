@@ -287,7 +287,7 @@ pub enum Component {
     Readers,
     /// The user's formulas for the lag.
     OwnFormulas,
-    /// Topics that track timestamps. [`RunSummary::for_topic`] restricts such a metric to one topic.
+    /// Topics that track timestamps. [`RunSummary::select`] restricts such a metric to one topic.
     Timestamps,
     /// Limited bandwidth, or a throttle.
     Limits,

@@ -164,10 +164,10 @@ metrics! {
         |s| count(s.history.records.stored),
         "Records that topics had at time 0 (`size`).";
     RecordsKept, "records_kept", None, Count, Mean, Settled, Brokers, Benefit, REQUESTED,
-        |s| count(s.history.records.kept),
+        |s| count(s.history.records.kept).filter(|_| !s.history.has_unknown_losses),
         "Acknowledged records that are in the final log, or that retention deleted.";
     RecordsLost, "records_lost", Some("records lost"), Count, Mean, Settled, Brokers, Harm, WRITTEN,
-        |s| count(s.history.records.lost),
+        |s| count(s.history.records.lost).filter(|_| !s.history.has_unknown_losses),
         "Acknowledged records that are not in the final log.";
     RecordsFailed, "records_failed", Some("records failed"), Count, Mean, Settled, Brokers, Harm, REQUESTED,
         |s| count(s.history.records.failed),

@@ -1,0 +1,116 @@
+//! The results of some producers, or of one topic.
+
+use std::ops::Range;
+
+use super::metric::Component;
+use super::{Metric, MetricId, RunSummary};
+use crate::event::PartitionIndex;
+use crate::history::{Findings, ProducerFindings};
+
+/// A part of a run's records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subset {
+    /// The records of the producers with these indices.
+    Producers(Range<usize>),
+    /// The records of one topic, including those that it had at time 0.
+    ///
+    /// Its producers must write to no other topic. Only those of a mirror can.
+    Topic {
+        /// Its index in the specification.
+        index: usize,
+        /// The cluster-wide indices of its partitions.
+        partitions: Range<u32>,
+    },
+}
+
+impl Subset {
+    /// The metrics that every subset has.
+    pub const METRICS: &[MetricId] = &[
+        MetricId::RecordsOffered,
+        MetricId::RecordsAcked,
+        MetricId::RecordsKept,
+        MetricId::RecordsLost,
+        MetricId::RecordsFailed,
+        MetricId::RecordsFailedButWritten,
+        MetricId::RecordsPending,
+        MetricId::RecordsDuplicated,
+        MetricId::RecordsDelayed,
+        MetricId::ProduceWaitMsMax,
+        MetricId::ProduceStalledMs,
+        MetricId::UnavailableMs,
+        MetricId::UnavailableMsMax,
+    ];
+
+    /// Whether the metric can be read from the result of [`RunSummary::select`].
+    pub fn has(&self, metric: &Metric) -> bool {
+        let is_topic = matches!(self, Subset::Topic { .. });
+        Self::METRICS.contains(&metric.id) || is_topic && metric.needs == Component::Timestamps
+    }
+
+    /// Whether its records can be in this partition.
+    pub fn covers(&self, partition: PartitionIndex, findings: &Findings) -> bool {
+        if let Subset::Topic { partitions, .. } = self {
+            return partitions.contains(&partition.0);
+        }
+        let producers = self.producers(findings);
+        producers
+            .iter()
+            .any(|producer| producer.partitions.contains(&partition.0))
+    }
+
+    fn producers<'a>(&self, findings: &'a Findings) -> Vec<&'a ProducerFindings> {
+        let all = findings.producers.iter();
+        match self {
+            Subset::Producers(indices) => all.take(indices.end).skip(indices.start).collect(),
+            Subset::Topic { partitions, .. } => all
+                .filter(|producer| partitions.contains(&producer.partitions.start))
+                .collect(),
+        }
+    }
+}
+
+impl RunSummary {
+    /// Returns a summary of the selected records. It has only the metrics that the subset
+    /// [has](Subset::has), and their premises.
+    pub fn select(&self, subset: &Subset) -> RunSummary {
+        let producers = subset.producers(&self.history);
+        let history = self.history.of_producers(&producers);
+        let records_acked = producers.iter().map(|producer| producer.acknowledged).sum();
+        let end_of_load = self.end_of_load.as_ref();
+        let mut summary = RunSummary {
+            duration_ns: self.duration_ns,
+            events: self.events,
+            // Premises only ask whether there was any request.
+            requests: self.requests.min(history.records.offered),
+            requests_acked: self.requests_acked.min(records_acked),
+            records_acked,
+            records_appended: producers.iter().map(|producer| producer.appended).sum(),
+            history,
+            ..RunSummary::default()
+        };
+
+        if let Subset::Topic { index, partitions } = subset {
+            summary.timestamps = self
+                .topic_timestamps
+                .get(*index)
+                .copied()
+                .unwrap_or_default();
+            summary.end_of_load = end_of_load.map(|earlier| Box::new(earlier.select(subset)));
+
+            // The losses of a partition are always known, and include stored records.
+            let stored = self
+                .history
+                .stored
+                .range(PartitionIndex(partitions.start)..PartitionIndex(partitions.end));
+            let losses = self.history.losses.iter();
+            let own_losses = losses.filter(|loss| partitions.contains(&loss.partition.0));
+            let records = &mut summary.history.records;
+            records.stored = stored.map(|(_, records)| records).sum();
+            let written = records.stored + records.kept + records.lost;
+            records.lost = own_losses.map(|loss| loss.records).sum();
+            records.kept = written.saturating_sub(records.lost);
+            summary.history.has_unknown_losses = false;
+        }
+        summary
+    }
+}
