@@ -220,7 +220,7 @@ fn repeat(
         real.outcomes.push(outcome);
         records.push(record);
     }
-    let mut tables = RunTables::create(folder, Identity::by_profile(plan), None)?;
+    let mut tables = RunTables::without_producers(folder, Identity::by_profile(plan), None)?;
     let records = records.into_iter().map(|it| tables.add(it));
     let mut results = Results::of_real(plan, args.command(plan), records)?;
     if let Some(number) = failed_run {

@@ -58,9 +58,13 @@ impl ScenarioArgs {
         let written = read(reference, self.allow_outside_files)?;
         let scenario = apply(written, self, default)?;
         let recorded = scenario.inputs().iter();
-        crate::paths::add_inputs(
-            recorded.map(|file| Path::new(reference).with_file_name(&file.name)),
-        )
+        crate::paths::add_inputs(recorded.map(|file| {
+            if is_temporary(reference) {
+                Path::new(&file.name).to_owned()
+            } else {
+                Path::new(reference).with_file_name(&file.name)
+            }
+        }))
         .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
         Ok(scenario)
     }
@@ -74,8 +78,17 @@ impl ScenarioArgs {
     }
 }
 
+/// Whether the Python package wrote this file from a dictionary or a text. Its paths start from the working folder.
+fn is_temporary(reference: &str) -> bool {
+    std::env::var_os("ISRLAB_TEMPORARY_SCENARIO").is_some_and(|path| path == reference)
+}
+
 /// Like [`Scenario::load`], with a better error for an output folder, or its plan or manifest.
 pub(crate) fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
+    if is_temporary(reference) {
+        return Scenario::from_path_in(reference.as_ref(), ".".as_ref(), allow_outside_files);
+    }
+
     Scenario::load(reference, allow_outside_files).map_err(|error| {
         let folder = reference.trim_end_matches("plan.json").trim_end_matches("manifest.json");
         let Ok(Some(_)) = Manifest::find(Path::new(folder)) else { return error; };

@@ -45,7 +45,7 @@ pub use parts::{Finished, Parts};
 pub use plan::{Cell, Plan, Seeds, options, quoted};
 pub use real::{Reproduction, Row};
 pub use results::{CellResult, Results};
-pub use run::{Run, RunRecord, Sampling, run, run_unobserved, simulate};
+pub use run::{ProducerRecord, Run, RunRecord, Sampling, run, run_unobserved, simulate};
 pub use statistic::{PROPORTIONS, Proportion, Statistic};
 
 /// The version of isrlab, as manifests record it.

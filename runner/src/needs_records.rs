@@ -5,30 +5,35 @@ use isrlab_sim::summary::metric::Component;
 
 use crate::{Cell, Check, CheckId, Status};
 
-/// Marks the limits on waits that held as not tested, if no record met a fault.
+/// Marks the limits on waits that held as not tested, if no record of their subject met a fault.
 pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check]) {
-    if !summary.history.misses_faults {
-        return;
-    }
     for check in checks {
-        if check.status == Status::Held && limits_waits(cell, &check.id) {
+        if check.status == Status::Held && limits_untouched_waits(cell, summary, &check.id) {
             check.status = Status::NotTested;
             check.lacks_records = true;
             check.margins.clear();
             check.evidence = "no record met a fault: none was offered or waited in an affected partition while a fault was active".into();
+            if let CheckId::Expectation(index) = check.id
+                && let Some(subject) = cell.scenario.expectations()[index].subject()
+            {
+                check.evidence.insert_str(0, &format!("{subject}: "));
+            }
         }
     }
 }
 
-fn limits_waits(cell: &Cell, id: &CheckId) -> bool {
+/// Whether a check limits the waits of records that met no fault.
+fn limits_untouched_waits(cell: &Cell, summary: &RunSummary, id: &CheckId) -> bool {
     match id {
         CheckId::Expectation(index) => {
-            let metrics = cell.scenario.expectations()[*index].metrics();
+            let expectation = &cell.scenario.expectations()[*index];
+            let metrics = expectation.metrics();
             metrics
                 .iter()
                 .any(|metric| metric.needs == Component::Waits)
+                && expectation.misses_faults(summary)
         }
-        CheckId::Invariant(name) => {
+        CheckId::Invariant(name) if summary.history.misses_faults => {
             let mut invariants = cell.spec.invariants.iter();
             invariants.any(|invariant| invariant.name == *name && invariant.reads_outages())
         }

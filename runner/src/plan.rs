@@ -374,7 +374,7 @@ impl Plan {
         let refuse = |message: String| Err(RunError::refused(message));
         let mut keys = BTreeSet::new();
         for key in self.axes.iter().map(Axis::key) {
-            if !keys.insert(key) {
+            if !keys.insert(key.replace(".*.", ".")) {
                 return refuse(format!(
                     "{key} is varied twice; use --vary once for each key"
                 ));
@@ -382,7 +382,7 @@ impl Plan {
             let bare = |key: &str| {
                 key.trim_start_matches("properties.")
                     .trim_start_matches("settings.")
-                    .to_owned()
+                    .replace(".*.", ".")
             };
             let is_set = |layer: &Layer| {
                 layer.kind() == LayerKind::Set && layer.key().map(bare) == Some(bare(key))

@@ -110,6 +110,7 @@ impl RunRecord {
             value.take_if(|_| !is_observed(metric));
         }
         record.not_validated.clear();
+        record.producers.clear();
         let mut checks = std::mem::take(&mut record.checks);
         checks.retain_mut(keep_observed);
         let expectations = checks
@@ -123,6 +124,7 @@ impl RunRecord {
                 check.kind = CheckKind::Probe;
                 skip(check, "no build has to violate a property");
             } else if metrics.is_empty()
+                || expectation.subject().is_some()
                 || expectation.is_conditional()
                 || !metrics.iter().all(|it| is_observed(it))
             {

@@ -6,7 +6,7 @@ use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 use isrlab_sim::spec::ClusterSpec;
-use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary};
+use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Subset};
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
@@ -48,12 +48,52 @@ impl Run {
                 .iter()
                 .map(|metric| metric.value(&summary))
                 .collect(),
+            producers: ProducerRecord::all(cell, &summary),
             checks,
             not_validated: unvalidated::parts(&cell.spec, &summary),
             not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
             files: Vec::new(),
         };
         Run { record, summary }
+    }
+}
+
+/// The results of one producer in one run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ProducerRecord {
+    /// The name of the producer, the clone or the mirror's task.
+    pub name: String,
+    /// The topic that it writes to; `None` for a mirror's task with several.
+    pub topic: Option<String>,
+    /// In the order of [`Subset::METRICS`].
+    pub metrics: Vec<Option<MetricValue>>,
+}
+
+impl ProducerRecord {
+    fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
+        if cell.is_fuzzed {
+            return Vec::new();
+        }
+
+        let producers = cell.spec.producers.iter().zip(&summary.history.producers);
+        let records = producers.enumerate().map(|(index, (producer, findings))| {
+            let topic = &cell.spec.topics[producer.topic];
+            let first = cell.spec.partition_index((producer.topic, 0)).0;
+            let end = first + topic.partitions.len() as u32;
+            let has_one_topic =
+                first <= findings.partitions.start && findings.partitions.end <= end;
+
+            let own = summary.select(&Subset::Producers(index..index + 1));
+            ProducerRecord {
+                name: producer.name.clone(),
+                topic: has_one_topic.then(|| topic.name.clone()),
+                metrics: Subset::METRICS
+                    .iter()
+                    .map(|id| id.metric().value(&own))
+                    .collect(),
+            }
+        });
+        records.collect()
     }
 }
 
@@ -68,6 +108,9 @@ pub struct RunRecord {
     pub duration_ns: u64,
     /// In the order of [`METRICS`].
     pub metrics: Vec<Option<MetricValue>>,
+    /// In the order of the scenario. Empty for a fuzzed or real run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub producers: Vec<ProducerRecord>,
     /// Its properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

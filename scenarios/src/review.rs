@@ -196,7 +196,8 @@ impl Scenario {
             let of_clients = Vec::from_iter(clients.filter_map(|client| {
                 Some(format!("{client}.{}.{name}", client_names(self.file(), client).first()?))
             }));
-            if is_set(name) && of_clients.iter().any(|it| is_set(it)) {
+            let of_all = CLIENTS.map(|client| [format!("{client}.{name}"), format!("{client}.*.{name}")]);
+            if is_set(name) && of_clients.iter().chain(of_all.as_flattened()).any(|key| is_set(key)) {
                 return None;
             }
             if key == name && !of_clients.is_empty() {

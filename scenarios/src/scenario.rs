@@ -133,10 +133,22 @@ impl Scenario {
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
     pub fn from_path(path: impl AsRef<Path>, allow_outside: bool) -> Result<Scenario, LoadError> {
         let path = path.as_ref();
+        Scenario::from_path_in(path, path.parent().unwrap_or(path), allow_outside)
+    }
+
+    /// Like [`Scenario::from_path`], for a scenario whose recorded files are in another `folder`.
+    ///
+    /// # Errors
+    /// As for [`Scenario::from_path`].
+    pub fn from_path_in(
+        path: &Path,
+        folder: &Path,
+        allow_outside: bool,
+    ) -> Result<Scenario, LoadError> {
         let inputs = InputFiles {
-            folder: path.parent().map(Path::to_owned),
+            folder: Some(folder.to_owned()),
             allow_outside,
-            files: vec![],
+            ..InputFiles::default()
         };
         read_file(path, "a scenario file", suggest_library_name)
             .and_then(|text| {
@@ -597,7 +609,7 @@ impl Scenario {
     pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
             self.in_force(profile, summary)
-                .any(|expect| expect.expects(violation))
+                .any(|expect| expect.expects(violation, summary))
         };
         let implies = |other: &Violation| {
             other.cause == violation.cause
@@ -724,11 +736,12 @@ impl Input {
         let Document {
             file,
             root,
-            notes,
+            mut notes,
             properties,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
         let blueprint = Blueprint::new(file, root, properties, &mut self.inputs, origin);
+        notes.append(&mut self.inputs.notes);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;
         supported::check_properties(&blueprint).map_err(resolve)?;

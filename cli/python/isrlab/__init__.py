@@ -13,6 +13,7 @@ Options have the names of the command line, with underscores: `--max-states 1000
 
 A duration is a text such as `"10s"`, or a `timedelta`. A scenario, `rule`, `invariants` and
 `properties` can each be a file, the text of such a file, or a dictionary with its keys.
+Paths in a text or dictionary start from the working folder.
 """
 
 from __future__ import annotations
@@ -56,6 +57,9 @@ Scenario = _Path | Mapping[str, Any]
 
 _FILE_OPTIONS = {"rule": ".toml", "invariants": ".toml", "properties": ".properties"}
 """The options that read files, and the suffix of such a file."""
+
+_SCENARIO_FILE = "scenario.toml"
+"""The name of the temporary file for a scenario that is a text or a dictionary."""
 
 _kept_results: set[Result] = set()
 """The results whose files must stay, because a caller has their paths."""
@@ -267,7 +271,7 @@ def _as_files(sources: Any, first: Path) -> list[str]:
 
 def _command(subcommand: str, source: Any, options: Mapping[str, Any], inputs: Path) -> list[str]:
     """Builds a command line, and writes the files that it reads to the folder `inputs`."""
-    command = [_program(), subcommand, *_as_files(_plain(source), inputs / "scenario.toml")]
+    command = [_program(), subcommand, *_as_files(_plain(source), inputs / _SCENARIO_FILE)]
     for name, value in _plain(options).items():
         option = "--" + name.rstrip("_").replace("_", "-")
         if name in _FILE_OPTIONS:
@@ -282,8 +286,9 @@ def _command(subcommand: str, source: Any, options: Mapping[str, Any], inputs: P
     return command
 
 
-def _call(command: list[str]) -> subprocess.CompletedProcess[str]:
+def _call(command: list[str], inputs: Path) -> subprocess.CompletedProcess[str]:
     environment = {"ISRLAB_PYTHON": sys.executable, "ISRLAB_FREQUENT_PROGRESS": "1", **os.environ}
+    environment["ISRLAB_TEMPORARY_SCENARIO"] = str(inputs / _SCENARIO_FILE)
     with tempfile.TemporaryFile("w+", encoding="utf-8") as stdout:
         streams: dict[str, Any] = {
             "stdin": subprocess.DEVNULL,
@@ -326,7 +331,7 @@ def _failure(process: subprocess.CompletedProcess[str], error: dict[str, Any]) -
 def _output(subcommand: str, source: Any, **options: Any) -> str:
     """Runs a command that writes no files, and returns what it prints."""
     with tempfile.TemporaryDirectory(prefix="isrlab-") as temporary:
-        process = _call(_command(subcommand, source, options, Path(temporary)))
+        process = _call(_command(subcommand, source, options, Path(temporary)), Path(temporary))
     if process.returncode != 0:
         raise _failure(process, {})
     return process.stdout
@@ -338,7 +343,7 @@ def _run(subcommand: str, source: Any, out: _Path | None = None, **options: Any)
         cleanup.callback(shutil.rmtree, temporary, ignore_errors=True)
         folder = Path(out or temporary / "out")
         options = {**options, "format": "json", "out": folder}
-        process = _call(_command(subcommand, source, options, temporary))
+        process = _call(_command(subcommand, source, options, temporary), temporary)
         data = json.loads(process.stdout) if process.stdout.startswith("{") else {"error": {}}
         if "error" in data:
             raise _failure(process, data["error"])

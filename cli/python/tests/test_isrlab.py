@@ -2,6 +2,7 @@
 
 import contextlib
 import io
+import os
 import subprocess
 import tempfile
 import unittest
@@ -33,6 +34,17 @@ class Package(unittest.TestCase):
         self.assertIn("<svg", result._repr_html_())
         with self.assertRaisesRegex(KeyError, "there are .*summary"):
             result.table("none")
+
+    def test_a_recorded_workload_is_in_the_working_folder(self):
+        arrivals = {"kind": "recorded", "file": "trace.csv"}
+        scenario = {**CLUSTER, "producer": [{"name": "app", "arrivals": arrivals}]}
+        with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as cleanup:
+            cleanup.callback(os.chdir, Path.cwd())
+            os.chdir(folder)
+            Path("trace.csv").write_text("time_s\n1\n21\n70\n", "utf-8")
+            result = isrlab.sweep(scenario, vary={"producer.acks": [1, "all"]}, seeds=1)
+        self.assertEqual(result.table("producers")["records_offered"].tolist(), [2, 2])
+        self.assertIn("leaves out 1 of 3 rows", result.notes[0])
 
     def test_a_result_prints_like_the_command(self):
         for flags in ([], ["--verbose"]):

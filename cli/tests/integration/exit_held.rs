@@ -18,6 +18,7 @@ fn a_library_scenario_holds_and_writes_its_folder() {
         "overview.csv",
         "overview.svg",
         "plan.json",
+        "producers.csv",
         "report.html",
         "summary.csv",
         "timeline.csv",

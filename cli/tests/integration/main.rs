@@ -43,6 +43,7 @@ mod parts;
 mod paths;
 mod play;
 mod premises;
+mod producers;
 mod progress;
 mod readme;
 mod report;

@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::events::EventRow;
 use super::format::{Digits, Millis, Place, Table, writer};
 use super::plan::{Identity, identity_columns, omitted_columns};
-use super::results::{CellRow, CheckRow, MapRow, SummaryRow};
+use super::results::{CellRow, CheckRow, MapRow, ProducerRow, SummaryRow};
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
 use crate::run_log::{RunDetails, observed};
@@ -168,6 +168,8 @@ pub struct RunTables<'a> {
     identity: Identity<'a>,
     omitted: Vec<String>,
     summary: CsvFile,
+    /// `None` for runs on real brokers.
+    producers: Option<CsvFile>,
     /// `None` in a replay of one seed.
     cells: Option<CsvFile>,
     /// The current cell, and its metrics so far.
@@ -182,6 +184,25 @@ impl<'a> RunTables<'a> {
     /// # Errors
     /// If a file cannot be written.
     pub fn create(
+        folder: &mut Folder,
+        identity: Identity<'a>,
+        files: Option<&EventFiles<'a>>,
+    ) -> Result<Self, RunError> {
+        let mut tables = Self::without_producers(folder, identity, files)?;
+        tables.producers = Some(CsvFile::with_header(
+            folder,
+            identity,
+            &ProducerRow::table(),
+            true,
+        )?);
+        Ok(tables)
+    }
+
+    /// Like [`Self::create`], for runs on real brokers, which have no results for single producers.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn without_producers(
         folder: &mut Folder,
         identity: Identity<'a>,
         files: Option<&EventFiles<'a>>,
@@ -212,6 +233,7 @@ impl<'a> RunTables<'a> {
             identity,
             omitted,
             summary,
+            producers: None,
             cells,
             current: Default::default(),
             events,
@@ -226,7 +248,13 @@ impl<'a> RunTables<'a> {
         let identity = self.identity.fields(Some(record.cell), Some(record.seed));
         let outcome = record.outcome(self.identity.plan.strict);
         let row = SummaryRow::new(&record, outcome, &self.omitted);
-        self.summary.push((identity, row))?;
+        self.summary.push((&identity, row))?;
+        if let Some(file) = &mut self.producers {
+            for producer in &record.producers {
+                file.push((&identity, ProducerRow::new(producer)))?;
+            }
+        }
+
         if record.cell != self.current.0 {
             self.start_cell(record.cell)?;
         }
@@ -270,6 +298,7 @@ impl<'a> RunTables<'a> {
             .try_for_each(|(.., file)| file.commit())?;
         [self.summary]
             .into_iter()
+            .chain(self.producers)
             .chain(self.cells)
             .try_for_each(|file| file.into_file()?.commit())
     }

@@ -7,7 +7,7 @@ use itertools::Itertools;
 
 use super::events::kinds;
 use super::format::Table;
-use super::results::{CellRow, CheckRow, MapRow, SummaryRow};
+use super::results::{CellRow, CheckRow, MapRow, ProducerRow, SummaryRow};
 use super::run::tables;
 
 const INTRODUCTION: &str = "\
@@ -18,7 +18,7 @@ const INTRODUCTION: &str = "\
 isrlab writes its results as CSV files. Start with `summary.csv`, which has one row of [metrics](#metrics) for each run.
 To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `checks.csv`, `cells.csv` and `map.csv`, and `fuzz` only `checks.csv`.
+`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `checks.csv`, `cells.csv` and `map.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that a spreadsheet would run as a formula gets an apostrophe before it.
 
@@ -76,6 +76,7 @@ pub fn output_reference() -> String {
     let mut page = INTRODUCTION.to_owned();
     let results = [
         Table::of::<SummaryRow>(),
+        ProducerRow::table(),
         Table::of::<CheckRow<'_>>(),
         Table::of::<MapRow>(),
         Table::of::<CellRow>(),

@@ -1,8 +1,8 @@
 //! The tables of finished runs: their metrics, statistics over the seeds, and checks.
 
 use isrlab_runner::stats::{Moments, Quantiles};
-use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunRecord, Statistic, Status};
-use isrlab_sim::summary::{METRICS, MetricValue};
+use isrlab_runner::{CheckKind, CheckTotal, Outcome, ProducerRecord, RunRecord, Statistic, Status};
+use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -37,14 +37,56 @@ impl SummaryRow {
     pub(crate) fn new(record: &RunRecord, outcome: Outcome, omitted: &[String]) -> Self {
         let has = |name: &str| omitted.iter().all(|it| it != name);
         let metrics = METRICS.iter().filter(|it| has(it.name));
-        let text = |value| match value {
-            MetricValue::Nanos(nanos) => Millis(nanos).to_string(),
-            value => value.to_string(),
-        };
         SummaryRow {
             outcome,
             duration_ms: has("duration_ms").then_some(Millis(record.duration_ns)),
-            metrics: metrics.map(|it| record.metric(it.id).map(text)).collect(),
+            metrics: metrics
+                .map(|it| record.metric(it.id).map(metric_field))
+                .collect(),
+        }
+    }
+}
+
+fn metric_field(value: MetricValue) -> String {
+    match value {
+        MetricValue::Nanos(nanos) => Millis(nanos).to_string(),
+        value => value.to_string(),
+    }
+}
+
+/// One row is [one producer](verdicts.md#one-producer-or-topic) in one run. The counts add up to those in `summary.csv`,
+/// apart from records that topics had at time 0. Times do not add up, because producers wait at the same time.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "producers")]
+pub(crate) struct ProducerRow {
+    /// Its name. Each clone and each task of a mirror has a row.
+    producer: String,
+    /// The topic that it writes to; empty for a mirror's task with several.
+    topic: Option<String>,
+    #[schemars(skip)]
+    metrics: Vec<Option<String>>,
+}
+
+impl ProducerRow {
+    pub(crate) fn table() -> Table {
+        let doc = "The [metrics](#metrics) of its own records.";
+        let columns = Subset::METRICS
+            .iter()
+            .map(|id| (id.metric().name.into(), doc.into()));
+        let mut table = Table::of::<Self>();
+        table.columns.extend(columns);
+        table
+    }
+
+    pub(crate) fn new(record: &ProducerRecord) -> Self {
+        ProducerRow {
+            producer: text_field(&record.name),
+            topic: record.topic.as_deref().map(text_field),
+            metrics: record
+                .metrics
+                .iter()
+                .map(|value| value.map(metric_field))
+                .collect(),
         }
     }
 }

@@ -8,6 +8,7 @@ use isrlab_sim::event::NoObserver;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::summary::{MetricId, Subset};
 use proptest::prelude::*;
 
 use crate::common::*;
@@ -72,6 +73,51 @@ proptest! {
     fn ranges_give_the_same_counts_as_single_records(case in clusters()) {
         compare_with_naive_checker(&case)?;
     }
+
+    #[test]
+    fn all_producers_together_have_the_results_of_the_run(case in cases(unsafe_base(FaultKind::all()), profiles())) {
+        let summary = case.run(&mut NoObserver, None);
+        let sum = summary.select(&Subset::Producers(0..summary.history.producers.len()));
+        let has_stored = summary.history.records.stored > 0;
+        for id in Subset::METRICS {
+            // Stored records have no producer.
+            if !(has_stored && [MetricId::RecordsKept, MetricId::RecordsLost].contains(id)) {
+                prop_assert_eq!(id.metric().reading(&sum), id.metric().reading(&summary), "{:?}", id);
+            }
+        }
+    }
+}
+
+fn shared_partition() -> Scenario {
+    Scenario::parse(
+        include_str!("naive/cases/shared-partition.toml"),
+        "case.toml",
+    )
+    .unwrap()
+}
+
+#[test]
+fn a_long_loss_is_divided_among_its_producers() {
+    let case = Case(shared_partition());
+    assert!(case.run(&mut NoObserver, None).history.records.lost > 1_000);
+    compare_with_naive_checker(&case).unwrap();
+}
+
+#[test]
+fn a_loss_that_begins_among_old_batches_is_known_only_for_the_topic() {
+    // The follower stays far behind, so its log ends among batches whose order is forgotten.
+    let keys = [
+        ("replica.fetch.max.bytes", "100"),
+        ("link.follower.latency", "100ms"),
+    ];
+    let summary = Case(with_keys(&shared_partition(), &keys)).run(&mut NoObserver, None);
+    let lost = MetricId::RecordsLost.metric();
+    let topic = Subset::Topic {
+        index: 0,
+        partitions: 0..1,
+    };
+    assert_eq!(lost.value(&summary.select(&Subset::Producers(0..1))), None);
+    assert_eq!(lost.value(&summary.select(&topic)), lost.value(&summary));
 }
 
 #[test]

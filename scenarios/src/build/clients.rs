@@ -180,7 +180,13 @@ fn producer(
     set(&mut spec.record_bytes, table.record_bytes);
     let arrival_bytes = u64::from(spec.records_per_arrival) * u64::from(spec.record_bytes);
     spec.arrivals = match &table.arrivals {
-        Some(table) => arrivals(table, arrival_bytes, at.entry("arrivals"), inputs)?,
+        Some(table) => arrivals(
+            table,
+            blueprint.file.duration.0,
+            arrival_bytes,
+            at.entry("arrivals"),
+            inputs,
+        )?,
         None => spec::Arrivals::Constant {
             first: Default::default(),
             interval: interval(table.rate, arrival_bytes, at)?.unwrap_or_default(),
@@ -230,6 +236,7 @@ fn interval(
 
 fn arrivals(
     table: &Arrivals,
+    duration: SimDuration,
     arrival_bytes: u64,
     at: &Location,
     inputs: &mut InputFiles,
@@ -288,7 +295,7 @@ fn arrivals(
             until,
         },
         ArrivalKind::Recorded => spec::Arrivals::Recorded {
-            arrivals: inputs.arrivals(table, at)?,
+            arrivals: inputs.arrivals(table, duration, at)?,
         },
     })
 }

@@ -245,29 +245,85 @@ impl CheckBuilder<'_> {
                 "a lower limit that is not above the upper one",
             );
         }
-        let Some(topic) = &self.table.of else {
-            return Ok(Check::Metrics {
-                condition,
-                subset: None,
-            });
+        let of = self.table.of.as_deref();
+        let subset = of
+            .map(|of| self.subset(of, &condition.metrics()))
+            .transpose()?;
+        Ok(Check::Metrics { condition, subset })
+    }
+
+    /// Returns the records that `of` names. They must have all `metrics`.
+    fn subset(&self, of: &str, metrics: &[&Metric]) -> Result<Subset, Problem> {
+        let subset = match Vec::from_iter(of.split_whitespace())[..] {
+            ["producer", name] => self.producers(name)?,
+            ["topic", name] => self.topic(name)?,
+            [name] => {
+                let is_producer = self.producers(name).is_ok();
+                let help = is_producer.then(|| format!("did you mean \"producer {name}\"?"));
+                with_help(self.topic(name), help)?
+            }
+            _ => {
+                let accepted = "\"producer NAME\" or \"topic NAME\"; other subjects need `at`";
+                return self
+                    .at
+                    .refuse("of", format!("is \"{}\"", excerpt(of)), accepted);
+            }
         };
-        if let Some(metric) = condition
-            .metrics()
-            .iter()
-            .find(|it| it.needs != Component::Timestamps)
-        {
+
+        if let Some(metric) = metrics.iter().find(|metric| !subset.has(metric)) {
+            let owner = match metric.needs {
+                Component::Timestamps => "topics",
+                _ => "the whole cluster",
+            };
             let message = format!(
-                "cannot be combined with {}, a metric of the whole cluster",
+                "cannot be combined with {}, a metric of {owner}",
                 metric.name
             );
-            return self
-                .at
-                .refuse("of", message, "no `of`, or only metrics about timestamps");
+            let names = Subset::METRICS.iter().map(|id| id.metric().name).join(", ");
+            let accepted = format!("{names}; for a topic also the metrics about timestamps");
+            return self.at.refuse("of", message, accepted);
         }
-        Ok(Check::Metrics {
-            condition,
-            subset: Some(self.topic(topic)?),
-        })
+
+        // The results of a topic are those of its producers.
+        if let Subset::Topic { index, .. } = subset
+            && metrics
+                .iter()
+                .any(|metric| metric.needs != Component::Timestamps)
+        {
+            for mirror in &self.blueprint.lag.mirrors {
+                let targets = || mirror.partitions.iter().map(|&(_, (topic, _))| topic);
+                if targets().contains(&index) && !targets().all_equal() {
+                    let message = format!(
+                        "is one of several targets of mirror {}, whose records are counted together",
+                        mirror.name
+                    );
+                    return self
+                        .at
+                        .refuse("of", message, "a topic with a mirror of its own");
+                }
+            }
+        }
+        Ok(subset)
+    }
+
+    /// Returns the producer with this name, or all clones of the table with this name.
+    fn producers(&self, name: &str) -> Result<Subset, Problem> {
+        let mut choices = Vec::new();
+        let mut first = 0;
+        for table in &self.blueprint.file.producers {
+            let clones = first..first + table.count.unwrap_or(1);
+            first = clones.end;
+            choices.push((&table.name, clones.clone()));
+            if table.count.is_some() {
+                choices.extend(
+                    clones.map(|index| (&self.blueprint.producers[index].name, index..index + 1)),
+                );
+            }
+        }
+
+        let names = choices.iter().map(|(name, _)| *name);
+        let found = find("producer", name, names, self.at.entry("of"))?;
+        Ok(Subset::Producers(choices.swap_remove(found).1))
     }
 
     fn topic(&self, name: &str) -> Result<Subset, Problem> {

@@ -9,8 +9,9 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::RecordedArrival;
+use itertools::Itertools;
 
 use super::check_order;
 use crate::diagnostic::Problem;
@@ -21,6 +22,8 @@ use crate::suggest::excerpt;
 
 const BYTES_MAX: u64 = 512 * 1024 * 1024;
 const ROWS_MAX: usize = 10_000_000;
+/// A file that begins at this time or later has Unix times. It is in September 2001.
+const UNIX_TIME_MIN: SimTime = SimTime::from_secs(1_000_000_000);
 
 const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, time_ms or time_s in rising order, and \
                         an optional column records";
@@ -42,6 +45,8 @@ pub(crate) struct InputFiles {
     /// Whether files may be outside that folder.
     pub allow_outside: bool,
     pub files: Vec<InputFile>,
+    /// Warnings about the parts of files that the runs do not use.
+    pub notes: Vec<String>,
 }
 
 /// A mistake in a recorded file. The message follows the name of the file and a colon.
@@ -88,10 +93,11 @@ impl From<csv::Error> for FileError {
 }
 
 impl InputFiles {
-    /// Returns the arrivals of a table of kind `recorded`.
+    /// Returns the arrivals of a table of kind `recorded`. The load ends after `duration`.
     pub(super) fn arrivals(
         &mut self,
         table: &Arrivals,
+        duration: SimDuration,
         at: &Location,
     ) -> Result<Vec<RecordedArrival>, Problem> {
         if table.records.is_some() && table.times.is_none() {
@@ -103,8 +109,16 @@ impl InputFiles {
         }
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
         if let Some(name) = &table.file {
-            let arrivals = parse_rows(&self.read(name, at, ACCEPTED)?);
-            return arrivals.or_else(|error| error.refuse(name, at, ACCEPTED));
+            let parsed = parse_rows(&self.read(name, at, ACCEPTED)?);
+            let (columns, arrivals) = parsed.or_else(|error| error.refuse(name, at, ACCEPTED))?;
+            let notes = [columns.note(), late_rows_note(&arrivals, duration)];
+            self.notes.extend(
+                notes
+                    .iter()
+                    .flatten()
+                    .map(|note| format!("{}: {note}", excerpt(name))),
+            );
+            return Ok(arrivals);
         }
         let times = table.times.as_deref().unwrap_or_default();
         check_order(times, PartialOrd::le, at.entry("times"))?;
@@ -178,7 +192,16 @@ impl InputFiles {
     }
 }
 
-fn parse_rows(text: &str) -> Result<Vec<RecordedArrival>, FileError> {
+/// Says how many rows come too late for a load that ends after `duration`; `None` if none does.
+fn late_rows_note(arrivals: &[RecordedArrival], duration: SimDuration) -> Option<String> {
+    let rows = arrivals.len();
+    let late = rows - arrivals.partition_point(|arrival| arrival.at <= SimTime::ZERO + duration);
+    (late > 0).then(|| {
+        format!("the load ends at duration = {duration}, which leaves out {late} of {rows} rows")
+    })
+}
+
+fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> {
     let mut reader = csv::ReaderBuilder::new()
         .trim(csv::Trim::All)
         .from_reader(text.as_bytes());
@@ -224,11 +247,14 @@ fn parse_rows(text: &str) -> Result<Vec<RecordedArrival>, FileError> {
         }
         arrivals.push(arrival);
     }
-    if arrivals.is_empty() {
-        Err(FileError::Empty)
-    } else {
-        Ok(arrivals)
+
+    let first = arrivals.first().ok_or(FileError::Empty)?.at;
+    if first >= UNIX_TIME_MIN {
+        for arrival in &mut arrivals {
+            arrival.at = SimTime::ZERO + (arrival.at - first);
+        }
     }
+    Ok((columns, arrivals))
 }
 
 /// The indexes of the columns, and the unit of the times.
@@ -236,9 +262,24 @@ struct Columns {
     time: usize,
     unit: String,
     records: Option<usize>,
+    ignored: Vec<usize>,
 }
 
 impl Columns {
+    /// Lists the ignored columns by their numbers; `None` without any.
+    fn note(&self) -> Option<String> {
+        let numbers = self.ignored.iter().map(|index| index + 1).join(", ");
+        let subject = match self.ignored.len() {
+            0 => return None,
+            1 => format!("column {numbers} is"),
+            _ => format!("columns {} are", excerpt(&numbers)),
+        };
+        Some(format!(
+            "{subject} ignored; isrlab reads only time_{} and records",
+            self.unit
+        ))
+    }
+
     fn find(header: &csv::StringRecord) -> Result<Columns, FileError> {
         let error = |reason: &str| FileError::Line {
             line: 1,
@@ -246,6 +287,7 @@ impl Columns {
         };
         let mut time = None;
         let mut records = None;
+        let mut ignored = Vec::new();
         for (index, name) in header.iter().enumerate() {
             // Spreadsheets write a byte order mark.
             let is_duplicate = match name.trim_start_matches('\u{FEFF}') {
@@ -254,10 +296,8 @@ impl Columns {
                 }
                 "records" => records.replace(index).is_some(),
                 _ => {
-                    return Err(error(&format!(
-                        "has an unknown name for column {}",
-                        index + 1
-                    )));
+                    ignored.push(index);
+                    false
                 }
             };
             if is_duplicate {
@@ -268,6 +308,7 @@ impl Columns {
         Ok(Columns {
             time,
             unit,
+            ignored,
             records,
         })
     }

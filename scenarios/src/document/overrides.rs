@@ -10,6 +10,7 @@ use super::merge::{push, shift};
 use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
+use crate::properties::CLIENTS;
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::{did_you_mean, excerpt};
@@ -17,7 +18,7 @@ use crate::suggest::{did_you_mean, excerpt};
 const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; link.follower.KEY, \
                         link.producer.KEY, link.NAME.KEY; broker.ID.KEY; topic.NAME.KEY, producer.NAME.KEY, \
                         consumer.NAME.KEY, fault.NAME.KEY, mirror.NAME.KEY, share-group.NAME.KEY of an existing table; \
-                        rule.PARAMETER, rule.NAME.PARAMETER";
+                        producer.KEY, consumer.KEY for all of them; rule.PARAMETER, rule.NAME.PARAMETER";
 
 /// Returns the keys that express the same as `key` in another way. Setting `key` removes them.
 fn replaced_keys(key: &str) -> &'static [&'static str] {
@@ -31,7 +32,8 @@ fn replaced_keys(key: &str) -> &'static [&'static str] {
     }
 }
 
-/// Replaces or adds one value, which is checked later with the rest. Returns notes about values in
+/// Replaces or adds a value in each table that `key` names. It is checked later with the rest.
+/// Returns notes about values in
 /// the file that the override removes. `start` is the offset of its layer.
 pub(super) fn apply<'a>(
     root: &mut DeTable<'a>,
@@ -43,31 +45,63 @@ pub(super) fn apply<'a>(
     let key_span = start..start + key.len();
     let offset = key_span.end + 1 + value.len() - value.trim_start().len();
     add_broker_table(root, key, &key_span);
-    let target = find_target(root, key, &key_span).map_err(|help| {
-        Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
-            .accepted(ACCEPTED)
-            .help(help)
-    })?;
-    let target = target.innermost()?;
-    let value = parse_value(value.trim(), offset, target.schema.key(target.key));
+
     let mut notes = Vec::new();
-    for other in replaced_keys(target.key) {
-        let removed = target
-            .table
-            .remove(*other)
-            .map(|value| Span::from(value.span()));
-        if let Some(span) = removed.filter(|span| !span.is_override()) {
-            notes.push(format!(
-                "{key} also replaces {other} = {}, which the scenario sets explicitly",
-                excerpt(sources.text_of(span))
-            ));
+    for path in full_paths(root, key) {
+        let target = find_target(root, &path, &key_span).map_err(|help| {
+            Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
+                .accepted(ACCEPTED)
+                .help(help)
+        })?;
+        let target = target.innermost()?;
+        let value = parse_value(value.trim(), offset, target.schema.key(target.key));
+        for other in replaced_keys(target.key) {
+            let removed = target
+                .table
+                .remove(*other)
+                .map(|value| Span::from(value.span()));
+            if let Some(span) = removed.filter(|span| !span.is_override()) {
+                notes.push(format!(
+                    "{key} also replaces {other} = {}, which the scenario sets explicitly",
+                    excerpt(sources.text_of(span))
+                ));
+            }
         }
+        target.table.insert(
+            Spanned::new(key_span.clone(), DeString::Owned(target.key.to_owned())),
+            value,
+        );
     }
-    target.table.insert(
-        Spanned::new(key_span, DeString::Owned(target.key.to_owned())),
-        value,
-    );
     Ok(notes)
+}
+
+/// Expands `producer.KEY` or `producer.*.KEY` to a path for each producer, and likewise for consumers.
+/// Any other key is its own path.
+fn full_paths(root: &mut DeTable<'_>, key: &str) -> Vec<String> {
+    let (section, rest) = key.split_once('.').unwrap_or_default();
+    if !CLIENTS.contains(&section) {
+        return vec![key.to_owned()];
+    }
+
+    let schema = SchemaNode::section(section);
+    let is_key = |key: &str| {
+        let mut tables = key.match_indices('.').map(|(dot, _)| &key[..dot]);
+        schema.key(key).is_some() || tables.any(|table| schema.key(table).is_some())
+    };
+    let tables = named_tables(root, section);
+    let names_one = tables
+        .iter()
+        .any(|(name, _)| rest.strip_prefix(&format!("{name}.")).is_some_and(is_key));
+    let is_for_all = rest.starts_with("*.") || is_key(rest) && !names_one;
+    if !is_for_all || tables.is_empty() {
+        return vec![key.to_owned()];
+    }
+
+    let own_key = rest.strip_prefix("*.").unwrap_or(rest);
+    tables
+        .iter()
+        .map(|(name, _)| format!("{section}.{name}.{own_key}"))
+        .collect()
 }
 
 /// With `brokers = N`, adds the table that a key `broker.ID.KEY` needs. Its id is checked later.

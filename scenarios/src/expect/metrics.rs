@@ -275,6 +275,9 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
     let name = metric.name;
     let time = |nanos| with_unit(MetricValue::Nanos(nanos));
     match metric.reading(summary) {
+        None if summary.history.has_unknown_losses => format!(
+            "{name} is only known for the topic, because the loss began too far back in a shared partition"
+        ),
         None => format!("{name} has no value"),
         Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
             format!("{name} = {}", with_unit(value))

@@ -152,6 +152,17 @@ impl Expectation {
         }
     }
 
+    /// Whether the scenario has faults, and no record of its subject met any in this run.
+    pub fn misses_faults(&self, summary: &RunSummary) -> bool {
+        match &self.check {
+            Check::Metrics {
+                subset: Some(subset),
+                ..
+            } => summary.select(subset).history.misses_faults,
+            _ => summary.history.misses_faults,
+        }
+    }
+
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
     /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
     pub fn bounds(&self, metric: MetricId) -> Option<(f64, f64)> {
@@ -231,14 +242,17 @@ impl Expectation {
     }
 
     /// Whether it expects a violation. It must name the property; for a loss that the settings
-    /// allow, a condition that requires lost records is enough.
-    pub(crate) fn expects(&self, violation: &Violation) -> bool {
+    /// allow, a condition that requires lost records is enough, if its subject has records in that partition.
+    pub(crate) fn expects(&self, violation: &Violation, summary: &RunSummary) -> bool {
         match &self.check {
             Check::Violates(property, cause) => {
                 *property == violation.property && cause.is_none_or(|it| it == violation.cause)
             }
-            Check::Metrics { condition, .. } => {
-                violation.allowed_by.is_some() && condition.requires_any(&[MetricId::RecordsLost])
+            Check::Metrics { condition, subset } => {
+                let covers = |subset: &Subset| subset.covers(violation.partition, &summary.history);
+                violation.allowed_by.is_some()
+                    && subset.as_ref().is_none_or(covers)
+                    && condition.requires_any(&[MetricId::RecordsLost])
             }
             _ => false,
         }
@@ -349,11 +363,11 @@ impl Expectation {
                     .violations
                     .iter()
                     .filter(|it| it.property == *property);
-                let best = same.max_by_key(|it| self.expects(it));
+                let best = same.max_by_key(|found| self.expects(found, summary));
                 let got = best.map_or(NO_VIOLATION.into(), |it| {
                     violated(property.name(), Some(it.cause))
                 });
-                if best.is_some_and(|it| self.expects(it)) {
+                if best.is_some_and(|found| self.expects(found, summary)) {
                     (Status::Held, got)
                 } else {
                     failure(&got, &violated(property.name(), *cause))

@@ -24,7 +24,8 @@ pub struct Expect {
     /// If it is false, the result is "not tested". One that names only faults does not excuse a
     /// failure. Default: none.
     pub given: Option<String>,
-    /// The subject: a topic for timestamp metrics, or a partition such as `orders-0`. With `at`
+    /// The subject: [`producer NAME` or `topic NAME`](verdicts.md#one-producer-or-topic) for metrics,
+    /// and otherwise a partition such as `orders-0`. With `at`
     /// also `share-group NAME` or `mirror NAME`, optionally followed by `by FORMULA` and `on orders-0`.
     ///
     /// A total of several partitions has no offsets. Default: the whole cluster, or its only

@@ -154,7 +154,7 @@ pub struct Arrivals {
     #[schemars(length(min = 1), inner(range(min = 1)))]
     pub records: Option<Vec<u32>>,
     /// A CSV file, relative to the scenario. It has a sorted column `time_ns`, `time_us`, `time_ms`
-    /// or `time_s`, and optionally `records`.
+    /// or `time_s`, and optionally `records`. Other columns are ignored. Unix times count from the first row.
     ///
     /// An empty `records` means `records.per.request`. Default: `times`.
     pub file: Option<String>,

@@ -85,6 +85,35 @@ fn recorded_arrivals_are_read_from_beside_the_scenario() {
 }
 
 #[test]
+fn unix_times_count_from_the_first_row() {
+    let arrivals = |csv: &str| {
+        let scenario = recorded(csv.as_bytes()).unwrap();
+        let mut spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+        spec.producers.remove(0).arrivals
+    };
+    for csv in [
+        "time_s\n1700000000.5\n1700000000.75\n",
+        "time_ns\n1700000000000000001\n1700000000250000001\n",
+    ] {
+        assert_eq!(arrivals(csv), arrivals("time_ms\n0\n250\n"));
+    }
+}
+
+#[test]
+fn notes_name_the_unused_parts_of_a_recording_without_quoting_it() {
+    let scenario = recorded(b"password,time_ms\nhunter2,999\nx,1000\ny,1001\n").unwrap();
+    assert_eq!(
+        scenario.notes(&[]),
+        [
+            "arrivals.csv: column 1 is ignored; isrlab reads only time_ms and records",
+            "arrivals.csv: the load ends at duration = 1s, which leaves out 1 of 3 rows",
+        ]
+    );
+    let longer = scenario.with_overrides(&[("duration", "2s")]).unwrap();
+    assert_eq!(longer.notes(&[]).len(), 1);
+}
+
+#[test]
 fn wrong_recordings_are_named_with_their_line() {
     let cases: [(&[u8], &str); 10] = [
         (
@@ -107,10 +136,7 @@ fn wrong_recordings_are_named_with_their_line() {
             b"time_ms,records\n1\n",
             "arrivals.csv:2: has 1 columns, but the header has 2",
         ),
-        (
-            b"time\n1\n",
-            "arrivals.csv:1: has an unknown name for column 1",
-        ),
+        (b"time\n1\n", "arrivals.csv:1: has no column with a time"),
         (b"records\n1\n", "arrivals.csv:1: has no column with a time"),
         (
             b"time_ms,time_s\n1,1\n",
@@ -146,7 +172,7 @@ fn recordings_outside_the_folder_need_permission() {
     let inner = outer.path().join("inner");
     fs::create_dir(&inner).unwrap();
     let secret = outer.path().join("secret.csv");
-    fs::write(&secret, "password,time_ms\nhunter2,1\n").unwrap();
+    fs::write(&secret, "password,time\nhunter2,1\n").unwrap();
     let file = inner.join("s.toml");
     let mut names = vec!["../secret.csv".to_owned(), secret.display().to_string()];
     #[cfg(unix)]

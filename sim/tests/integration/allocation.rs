@@ -186,6 +186,25 @@ fn limited_bandwidth_and_batches_of_several_sizes() {
 }
 
 #[test]
+fn alternating_producers_take_bounded_memory() {
+    let mut spec = one_partition("kafka-3.9", 1, 0);
+    let mut producer = busy("kafka-3.9", Acks::All).producers.remove(0);
+    producer.partitioner = Partitioner::Partition(0);
+    spec.producers = vec![producer; 2];
+    spec.producers[1].name = "other".into();
+    // With many partitions, each reaches its limit early.
+    spec.topics[0].partitions = vec![spec.topics[0].partitions[0].clone(); 300];
+
+    let (short, _, _) = run_for(&spec, 20);
+    let (long, _, events) = run_for(&spec, 200);
+    assert!(events > 50_000, "{events} events show little");
+    assert!(
+        long.bytes_max < short.bytes_max + 20_000,
+        "{short:?} {long:?}"
+    );
+}
+
+#[test]
 fn consumers() {
     let mut spec = busy("kafka-3.9", Acks::All);
     let client = ClientProfile::NEWEST;

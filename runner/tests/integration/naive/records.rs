@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex, RecordEvent,
     Replica, Span, Stream,
@@ -27,6 +27,14 @@ enum Ending {
     Lost,
 }
 
+/// What became of the records of some producers.
+struct Results {
+    records: RecordCounts,
+    wait_max: Option<SimDuration>,
+    /// The partition, the start and the end of each outage, sorted.
+    outages: Vec<(PartitionIndex, SimTime, SimTime)>,
+}
+
 #[derive(Default)]
 pub(crate) struct NaiveChecker {
     /// By producer.
@@ -37,8 +45,8 @@ pub(crate) struct NaiveChecker {
     acknowledged: BTreeSet<RecordId>,
     failed: BTreeSet<RecordId>,
     discarded: BTreeSet<RecordId>,
-    refused: u64,
-    duplicated: u64,
+    /// One entry for each extra copy.
+    duplicated: Vec<RecordId>,
     /// When each record got its callback, was first committed, or was lost without a commit.
     completed: BTreeMap<RecordId, SimTime>,
     committed: BTreeMap<RecordId, SimTime>,
@@ -89,78 +97,49 @@ impl NaiveChecker {
         }
     }
 
-    /// Fails unless the run that it observed has the same counts, waits and outages.
+    /// Fails unless the run that it observed has the same counts, waits and outages, in total and for each producer.
     pub(crate) fn compare(
         &self,
         spec: &ClusterSpec,
         summary: &RunSummary,
     ) -> Result<(), TestCaseError> {
-        let (found, surviving, kept) = (&summary.history, self.surviving(), self.kept());
-        let end = SimTime::from_nanos(summary.duration_ns);
-        let mut waiting: Vec<(u32, SimTime)> = Vec::new();
-        for (&(producer, _), times) in &self.blocked {
-            waiting.extend(times.iter().map(|&time| (producer, time)));
-        }
-        for (&(producer, partition), times) in &self.offered {
-            let is_open =
-                |id: &RecordId| !self.acknowledged.contains(id) && !self.failed.contains(id);
-            waiting.extend(
-                (0..)
-                    .zip(times)
-                    .filter(|(at, _)| is_open(&(producer, partition, *at)))
-                    .map(|(_, time)| (producer, *time)),
-            );
-        }
-        let in_transit = self
-            .acknowledged
-            .iter()
-            .filter(|id| self.is_in_transit(id))
-            .count();
-        let waits = self.waits(end);
-        let linger = |producer: u32| spec.producers[producer as usize].settings.linger;
-        let mut late = Vec::from_iter(
-            waits
-                .iter()
-                .filter(|it| it.3 - it.2 > spec.outage_threshold + linger(it.0))
-                .map(|it| (it.1, it.2, it.3)),
-        );
+        let found = &summary.history;
+        let waits = self.waits(SimTime::from_nanos(summary.duration_ns));
+        let kept = self.kept();
+
+        let all = self.results(spec, &waits, &kept, |_| true);
         let expected = RecordCounts {
-            offered: (waiting.len() + self.completed.len()) as u64 + self.refused,
-            stored: 0,
-            kept: self.acknowledged.intersection(&kept).count() as u64,
-            lost: (self.acknowledged.difference(&kept).count() - in_transit) as u64,
-            failed: self.failed.len() as u64 + self.refused,
-            pending: (waiting.len() + in_transit) as u64,
-            failed_but_written: self.failed.intersection(&kept).count() as u64,
-            delayed: late.len() as u64,
-            duplicated: self.duplicated,
             diverged: found.records.diverged,
+            ..all.records
         };
         prop_assert_eq!(found.records, expected);
-        prop_assert_eq!(
-            found.outages.wait_max,
-            waits.iter().map(|it| it.3 - it.2).max().unwrap_or_default()
-        );
-        late.sort_unstable();
-        late.dedup_by(|next, outage| {
-            let overlaps = next.0 == outage.0 && next.1 <= outage.2;
-            outage.2 = if overlaps {
-                outage.2.max(next.2)
-            } else {
-                outage.2
-            };
-            overlaps
-        });
-        prop_assert_eq!(
-            Vec::from_iter(
-                found
-                    .outages
-                    .observed
-                    .iter()
-                    .map(|(partition, it)| (partition, it.from, it.until))
-            ),
-            late
-        );
+        prop_assert_eq!(found.outages.wait_max, all.wait_max.unwrap_or_default());
+        let outages = found
+            .outages
+            .observed
+            .iter()
+            .map(|(partition, outage)| (partition, outage.from, outage.until));
+        prop_assert_eq!(Vec::from_iter(outages), all.outages);
+
+        for (index, producer) in (0..).zip(&found.producers) {
+            let own = self.results(spec, &waits, &kept, |other| other == index);
+            prop_assert!(!producer.has_unknown_losses);
+            prop_assert_eq!(producer.records, own.records);
+            prop_assert_eq!(producer.waits.wait_max, own.wait_max);
+            let outages = producer
+                .waits
+                .by_partition
+                .iter()
+                .flat_map(|(partition, timeline)| {
+                    timeline
+                        .listed()
+                        .iter()
+                        .map(|outage| (*partition, outage.from, outage.until))
+                });
+            prop_assert_eq!(Vec::from_iter(outages), own.outages);
+        }
+
+        let surviving = self.surviving();
         let read_and_lost = self
             .read
             .iter()
@@ -186,6 +165,78 @@ impl NaiveChecker {
             (expected.offered, expected.lost)
         );
         Ok(())
+    }
+
+    /// Returns the results of the producers for which `is_selected` is true.
+    fn results(
+        &self,
+        spec: &ClusterSpec,
+        waits: &[(u32, PartitionIndex, SimTime, SimTime)],
+        kept: &BTreeSet<RecordId>,
+        is_selected: impl Fn(u32) -> bool,
+    ) -> Results {
+        let count = |ids: &mut dyn Iterator<Item = &RecordId>| {
+            ids.filter(|id| is_selected(id.0)).count() as u64
+        };
+        let length = |producer: u32, records: usize| {
+            if is_selected(producer) {
+                records as u64
+            } else {
+                0
+            }
+        };
+        let buffered: u64 = self
+            .offered
+            .iter()
+            .map(|(key, times)| length(key.0, times.len()))
+            .sum();
+        let blocked: u64 = self
+            .blocked
+            .iter()
+            .map(|(key, times)| length(key.0, times.len()))
+            .sum();
+        let refused: u64 = self
+            .refusals
+            .iter()
+            .map(|(id, times)| length(id.0, times.len()))
+            .sum();
+        let in_transit = count(&mut self.acknowledged.iter().filter(|id| self.is_in_transit(id)));
+
+        let mut wait_max = None;
+        let mut late = Vec::new();
+        for &(producer, partition, from, until) in waits.iter().filter(|wait| is_selected(wait.0)) {
+            let linger = spec.producers[producer as usize].settings.linger;
+            wait_max = wait_max.max(Some(until - from));
+            if until - from > spec.outage_threshold + linger {
+                late.push((partition, from, until));
+            }
+        }
+
+        let records = RecordCounts {
+            offered: buffered + blocked + refused,
+            kept: count(&mut self.acknowledged.intersection(kept)),
+            lost: count(&mut self.acknowledged.difference(kept)) - in_transit,
+            failed: count(&mut self.failed.iter()) + refused,
+            pending: buffered + blocked + in_transit - count(&mut self.completed.keys()),
+            failed_but_written: count(&mut self.failed.intersection(kept)),
+            delayed: late.len() as u64,
+            duplicated: count(&mut self.duplicated.iter()),
+            ..RecordCounts::default()
+        };
+
+        late.sort_unstable();
+        late.dedup_by(|next, outage| {
+            let overlaps = next.0 == outage.0 && next.1 <= outage.2;
+            if overlaps {
+                outage.2 = outage.2.max(next.2);
+            }
+            overlaps
+        });
+        Results {
+            records,
+            wait_max,
+            outages: late,
+        }
     }
 
     /// Returns when the oldest lost record was offered.
@@ -384,7 +435,6 @@ impl Observer for NaiveChecker {
                             .entry((stream.producer, stream.partition, next))
                             .or_default()
                             .extend(times.into_iter().map(|since| (since, at)));
-                        self.refused += u64::from(records);
                     }
                     RecordEvent::Acknowledged { batch, .. } => {
                         self.complete(at, batch);
@@ -443,7 +493,8 @@ impl Observer for NaiveChecker {
                                 (log.or_default(), self.copies.entry(id).or_default());
                             let is_in_log =
                                 |copy: &Position| log.get(copy.2 as usize) == Some(copy);
-                            self.duplicated += u64::from(copies.iter().any(is_in_log));
+                            self.duplicated
+                                .extend(copies.iter().any(is_in_log).then_some(id));
                             copies.push(position);
                             log.push(position);
                             self.content.insert(position, id);

@@ -1,0 +1,156 @@
+//! Results, expectations and overrides for single producers, and their recorded workloads.
+
+use crate::common::{Got, Lab, files, root, total};
+
+fn lab() -> Lab {
+    let lab = Lab::new();
+    for path in files(&root().join("scenarios/tests/new-users")) {
+        lab.write(
+            path.file_name().unwrap().to_str().unwrap(),
+            std::fs::read(&path).unwrap(),
+        );
+    }
+    lab
+}
+
+fn column(lab: &Lab, name: &str) -> Vec<f64> {
+    let rows = lab.rows("out/producers.csv");
+    rows.iter().map(|row| row[name].parse().unwrap()).collect()
+}
+
+#[test]
+fn only_the_producer_in_the_lost_zone_breaks_the_limit() {
+    let lab = lab();
+    let command = "isrlab replay clients-of.toml --properties fast.properties --out out --force";
+    let results = lab
+        .run_line(&format!("{command} --format json"))
+        .code(0)
+        .json();
+    assert_eq!(
+        total(&results, "outage under 10 s")["check"]["status"],
+        "held"
+    );
+    let waits = column(&lab, "produce_wait_ms_max");
+    assert!(
+        waits[0] > 60_000.0 && waits[1].max(waits[2]) < 10_000.0,
+        "{waits:?}"
+    );
+
+    let text = lab.read("clients-of.toml");
+    for subject in ["producer pa", "topic orders"] {
+        lab.write("clients-of.toml", text.replace("producer pb", subject));
+        lab.run_line(command).code(1).out_has(subject);
+    }
+}
+
+/// Only the topic `hit` has a replica on the broker that loses its disk.
+const TOPICS: &str = r#"
+title = "One of three topics loses its records"
+duration = "60s"
+brokers = 2
+compare = "kafka-3.9"
+topic = [{ name = "safe", replicas = [1] }, { name = "hit", replicas = [2] }, { name = "idle", replicas = [2] }]
+producer = [
+  { name = "apart", topic = "safe", rate = "1/s" },
+  { name = "app", topic = "hit", rate = "2/s", count = 2 },
+  { name = "early", topic = "hit", arrivals = { kind = "recorded", times = ["1s"] } },
+]
+fault = [{ name = "disk", kind = "disk-loss", broker = 2, at = "10s", restart.after = "15s" }]
+"#;
+
+fn expect(of: &str, holds: &str) -> Got {
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        format!("{TOPICS}expect = [{{ that = 'limit', of = '{of}', holds = '{holds}' }}]"),
+    );
+    lab.run_line("isrlab replay s.toml --strict --no-files --format json")
+}
+
+#[test]
+fn values_and_premises_are_those_of_the_subject() {
+    for (of, holds, status) in [
+        ("producer app", "records_offered == 240", "held"),
+        ("producer app-1", "records_offered == 120", "held"),
+        ("topic hit", "records_offered == 241", "held"),
+        ("producer early", "records_lost == 1", "held"),
+        ("topic safe", "records_lost == 0", "held"),
+        ("topic hit", "records_lost == 0", "violated"),
+        ("topic idle", "records_lost == 0", "not-tested"),
+        ("topic idle", "records_failed == 0", "not-tested"),
+        ("topic idle", "records_duplicated == 0", "not-tested"),
+        ("producer app", "unavailable_ms_max < 50s", "held"),
+        ("producer early", "unavailable_ms_max < 50s", "not-tested"),
+        ("topic safe", "unavailable_ms_max < 50s", "not-tested"),
+    ] {
+        let results = expect(of, holds).json();
+        let check = &total(&results, "limit")["check"];
+        assert_eq!(check["status"], status, "{of}, {holds}: {check}");
+    }
+}
+
+#[test]
+fn wrong_subjects_are_refused() {
+    for (of, holds, message) in [
+        ("app", "records_lost == 0", "did you mean \"producer app\""),
+        (
+            "producer erly",
+            "records_lost == 0",
+            "did you mean \"early\"",
+        ),
+        ("broker 1", "records_lost == 0", "\"topic NAME\""),
+        (
+            "producer app",
+            "isr_shrinks == 0",
+            "a metric of the whole cluster",
+        ),
+    ] {
+        expect(of, holds).code(2).err_has(message);
+    }
+}
+
+#[test]
+fn an_override_can_address_all_producers() {
+    let lab = lab();
+    for prefix in ["producer", "producer.*", "properties.producer"] {
+        lab.run_line(&format!(
+            "isrlab replay prod.toml --set {prefix}.request.timeout.ms=3s --duration 21s --no-files"
+        ))
+        .code(0);
+        lab.run_line(&format!(
+            "isrlab sweep clients.toml --vary {prefix}.rate=1/s,2/s --seeds 1 --out out --force"
+        ))
+        .code(1);
+        assert_eq!(
+            column(&lab, "records_offered"),
+            [150.0, 150.0, 150.0, 300.0, 300.0, 300.0]
+        );
+    }
+}
+
+#[test]
+fn every_row_of_a_trace_is_sent() {
+    let lab = lab();
+    for (scenario, trace) in [
+        ("gray-epoch", "trace-epoch1"),
+        ("gray-bytes", "trace-bytes"),
+    ] {
+        // Both traces end before the first fault.
+        lab.run_line(&format!("isrlab replay {scenario}.toml --out out --force"))
+            .code(0);
+        let rows = lab.rows(&format!("{trace}.csv")).len();
+        assert_eq!(column(&lab, "records_offered"), [rows as f64]);
+    }
+    lab.run_line("isrlab validate gray-bytes.toml")
+        .code(0)
+        .err_has("columns 2, 3 are ignored");
+}
+
+#[test]
+fn a_note_counts_the_rows_that_are_not_sent() {
+    let lab = lab();
+    lab.write("trace.csv", "time_s\n119\n120\n121\n");
+    lab.run_line("isrlab replay gray.toml --out out --force")
+        .err_has("leaves out 1 of 3 rows");
+    assert_eq!(column(&lab, "records_offered"), [2.0]);
+}
