@@ -8,13 +8,16 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use crate::event::Span;
+use crate::event::{Log, Span};
 use crate::protocol::Offset;
 
 /// The number of turns that all partitions share.
 const CLUSTER_TURNS: usize = 32_768;
 /// The number of turns that a partition of a large cluster keeps.
 const PARTITION_TURNS_MIN: usize = 64;
+
+/// Offsets at which a later loss is likely to begin or end.
+type Cuts = SmallVec<[Offset; 5]>;
 
 /// Consecutive records of one producer.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +44,7 @@ struct Range {
     span: Span,
     turns: SmallVec<[Turn; 2]>,
     /// The ends of the blocks at the start of `span`, ascending. The turns of a block are sorted by producer.
-    block_ends: Vec<Offset>,
+    block_ends: Cuts,
 }
 
 impl Range {
@@ -52,50 +55,80 @@ impl Range {
             || self.block_ends.contains(&offset)
     }
 
-    /// Merges the older half of the turns into blocks that end at `cuts`.
+    /// Merges the older half of the turns into blocks that end at `cuts`. It works in place.
     #[cold]
-    fn compact(&mut self, mut cuts: Vec<Offset>) {
-        cuts.retain(|&cut| self.can_split_at(cut));
-        let half = self.turns.len() / 2;
-        let mut merged = Vec::new();
-        let mut block = Vec::with_capacity(half);
-        let mut block_ends = Vec::new();
-        let mut end = self.span.start;
+    fn compact(&mut self, mut cuts: Cuts) {
+        let older = self.turns[..self.turns.len() / 2].iter();
+        let records: Offset = older.map(|turn| Offset::from(turn.records)).sum();
+        let merged_end = self.block_ends.last().copied().unwrap_or(0);
+        let recent_start = merged_end.max(self.span.start + records);
+        cuts.retain(|cut| {
+            (self.span.start + 1..recent_start).contains(&*cut) && self.can_split_at(*cut)
+        });
+        cuts.push(recent_start);
+        cuts.sort_unstable();
+        cuts.dedup();
 
-        for (index, &turn) in self.turns.iter().enumerate() {
-            let start = end;
-            end += Offset::from(turn.records);
-            let is_recent = index >= half && self.block_ends.last() <= Some(&start);
-            let cuts_in_turn = cuts.iter().filter(|cut| (start..end).contains(cut));
-            let mut stops = SmallVec::<[Offset; 4]>::from_iter(cuts_in_turn.copied());
-            stops.extend(is_recent.then_some(start));
-            stops.sort_unstable();
-            stops.dedup();
+        // `first` is the index of a block's first turn, and `offset` that of its first record.
+        let mut first = 0;
+        let mut offset = self.span.start;
+        for &cut in &cuts {
+            let mut end = first;
+            while offset < cut {
+                offset += Offset::from(self.turns[end].records);
+                end += 1;
+            }
 
-            let mut rest = turn;
-            for stop in stops {
-                let records = rest.records - (end - stop) as u32;
-                rest.records -= records;
-                block.extend((records > 0).then_some(Turn { records, ..turn }));
-                block.sort_unstable_by_key(|turn| turn.producer);
-                block.dedup_by(|next, previous| previous.absorb(*next));
-                merged.append(&mut block);
-                block_ends.push(stop);
+            // The last turn can reach into the next block.
+            let rest = Turn {
+                records: (offset - cut) as u32,
+                ..self.turns[end - 1]
+            };
+            self.turns[end - 1].records -= rest.records;
+            first = self.merge_block(first, end);
+            offset = cut;
+            if rest.records > 0 {
+                self.turns.insert(first, rest);
             }
-            if is_recent {
-                merged.push(rest);
-                merged.extend_from_slice(&self.turns[index + 1..]);
-                break;
-            }
-            block.push(rest);
         }
 
-        self.block_ends = block_ends;
-        self.turns.clear();
-        self.turns.extend_from_slice(&merged);
+        self.block_ends = cuts;
         // With many producers, the blocks must not displace the recent turns.
-        self.turns.reserve(half / 2);
+        self.turns.reserve(first);
     }
+
+    /// Leaves one turn for each producer among the turns `first..end`. Returns their new end.
+    fn merge_block(&mut self, first: usize, end: usize) -> usize {
+        self.turns[first..end].sort_unstable_by_key(|turn| turn.producer);
+        let mut last = first;
+        for index in first + 1..end {
+            let turn = self.turns[index];
+            if !self.turns[last].absorb(turn) {
+                last += 1;
+                self.turns[last] = turn;
+            }
+        }
+        self.turns.drain(last + 1..end);
+        last + 1
+    }
+}
+
+/// Returns the offsets of `span` at which one of the `logs` begins or ceases to have its records.
+fn cuts<'a>(span: Span, logs: impl Iterator<Item = &'a Log>) -> Cuts {
+    let mut cuts = Cuts::new();
+    for log in logs {
+        cuts.push(log.end());
+        if let Some(below) = span.clip(span.start, log.end())
+            && !log.contains(below)
+        {
+            cuts.extend(
+                log.missing(below)
+                    .into_iter()
+                    .flat_map(|gap| [gap.start, gap.end]),
+            );
+        }
+    }
+    cuts
 }
 
 /// Maps the records of a partition to their producers. Records that it had at time 0 have none.
@@ -114,13 +147,13 @@ impl Authors {
         }
     }
 
-    /// Adds a batch. `cuts` returns the offsets of a span at which a later loss is likely to begin or end.
+    /// Adds a batch. `logs` are those of the partition's replicas.
     #[inline(always)]
-    pub(super) fn add(
+    pub(super) fn add<'a>(
         &mut self,
         span: Span,
         producer: u32,
-        cuts: impl FnOnce(Span) -> Vec<Offset>,
+        logs: impl Iterator<Item = &'a Log>,
     ) {
         let records = span.records() as u32;
         let turn = Turn { producer, records };
@@ -132,13 +165,18 @@ impl Authors {
             return self.ranges.push(Range {
                 span,
                 turns: SmallVec::from_slice(&[turn]),
-                block_ends: Vec::new(),
+                block_ends: Cuts::new(),
             });
         };
 
         if !range.turns.last_mut().is_some_and(|last| last.absorb(turn)) {
             if range.turns.len() >= self.turns_max.max(range.turns.capacity()) {
-                range.compact(cuts(range.span));
+                range.compact(cuts(range.span, logs));
+            } else if range.turns.len() == PARTITION_TURNS_MIN * 4 {
+                // A busy partition grows once, so that a steady run does not allocate.
+                range
+                    .turns
+                    .reserve(self.turns_max.saturating_sub(PARTITION_TURNS_MIN * 4));
             }
             range.turns.push(turn);
         }

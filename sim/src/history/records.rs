@@ -458,11 +458,9 @@ impl HistoryChecker {
         let own = &mut self.findings.producers[batch.stream.producer as usize];
         own.appended += records;
         own.records.duplicated += duplicated;
-        history.authors.add(span, batch.stream.producer, |written| {
-            let brokers = self.config.partitions[partition].brokers.iter();
-            let missing = brokers.flat_map(|&id| history.replicas.log(id).missing(written));
-            missing.flat_map(|span| [span.start, span.end]).collect()
-        });
+        let brokers = self.config.partitions[partition].brokers.iter();
+        let logs = brokers.map(|&id| history.replicas.log(id));
+        history.authors.add(span, batch.stream.producer, logs);
 
         history.written.add(span, acks);
         match acks {
