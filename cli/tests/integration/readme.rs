@@ -233,7 +233,10 @@ fn the_guide_to_your_own_rule_works() {
         reader.lab.read("followers.toml"),
         include_str!("../../examples/followers.toml").trim_end()
     );
-    reader.assert_drew("compared/differences-unavailable_ms.svg", "docs/guides/own-rule.svg");
+    reader.assert_drew(
+        "compared/differences-unavailable_ms.svg",
+        "docs/guides/own-rule.svg",
+    );
 }
 
 #[test]
