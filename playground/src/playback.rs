@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use isrlab_reports::figure::Span;
 use isrlab_reports::human::capitalized;
-use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
-use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails};
+use isrlab_reports::narrator::{Tone, blocks_only_acks_all, explain};
+use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails, describe_outage};
 use isrlab_runner::Plan;
 use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource, Scope};
 use isrlab_sim::protocol::{Acks, IsrProfile};

@@ -14,7 +14,9 @@ use isrlab_sim::summary::RunSummary;
 
 use super::kafka_errors::explain_produce_error;
 use crate::human::{count, counted, duration, ms, time};
-use crate::run_log::{Burst, Occurrence, Outage, PartitionHistory, RunLog, StaleLeader};
+use crate::run_log::{
+    Burst, Occurrence, Outage, PartitionHistory, RunLog, StaleLeader, describe_outage,
+};
 
 /// Says why a broker gave up, without the final full stop; `None` for other changes.
 pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Option<String> {
@@ -488,26 +490,4 @@ pub fn blocks_only_acks_all(reason: Option<Unavailability>) -> bool {
                 | Unavailability::FollowerRetransmits(_)
         )
     )
-}
-
-/// Returns a clause in lower case.
-pub fn describe_outage(reason: Option<Unavailability>) -> String {
-    let clause = match reason {
-        None => "records are late",
-        Some(Unavailability::NoLeader) => "no leader",
-        Some(Unavailability::LeaderStopped) => "the leader is not running",
-        Some(Unavailability::LeaderPaused) => "the leader is paused",
-        Some(Unavailability::LeaderCutOff) => "producers cannot reach the leader",
-        Some(Unavailability::ProducersRetransmit) => "producers wait for TCP to retransmit",
-        Some(Unavailability::FollowerRetransmits(broker)) => {
-            &format!("broker {broker} waits for TCP to retransmit")
-        }
-        Some(Unavailability::LeaderNotReady) => "the new leader is not ready yet",
-        Some(Unavailability::LeaderSlow) => "the leader is slow",
-        Some(Unavailability::UnderMinIsr) => "the ISR is smaller than min.insync.replicas",
-        Some(Unavailability::WaitsForFollower(broker)) => {
-            &format!("the leader waits for broker {broker}")
-        }
-    };
-    clause.to_owned()
 }

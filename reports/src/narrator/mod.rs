@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use causes::Causes;
 pub(crate) use causes::explain_timeout;
-pub use causes::{LoggedRun, blocks_only_acks_all, describe_outage};
+pub use causes::{LoggedRun, blocks_only_acks_all};
 use isrlab_runner::Plan;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;

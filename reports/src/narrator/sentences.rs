@@ -14,7 +14,7 @@ use isrlab_sim::protocol::controller::kraft::ControllerError;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
-use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all, describe_outage};
+use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all};
 use super::fault::describe_fault;
 use super::kafka_errors::explain_controller_error;
 use super::step::Actor::{Broker, Controller};
@@ -22,7 +22,7 @@ use super::step::Weight::{Background, Key, Major, Minor, Process};
 use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
-use crate::run_log::{Append, Burst, Outage, StaleLeader, Write};
+use crate::run_log::{Append, Burst, Outage, StaleLeader, Write, describe_outage};
 
 /// Shorter phases of an outage are omitted, because every leader change causes one.
 const PHASE_MIN_NS: u64 = 20_000_000;

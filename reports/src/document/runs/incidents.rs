@@ -4,7 +4,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::event::{BrokerChangeKind, Unavailability};
+use isrlab_sim::event::BrokerChangeKind;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
@@ -47,7 +47,7 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
     }
     let sentences = others
         .iter()
-        .map(|it| human::capitalized(&clause(it, incident)));
+        .map(|reason| human::capitalized(&reason.clause(&incident.events)));
     Some([text].into_iter().chain(sentences).join(". "))
 }
 
@@ -63,47 +63,6 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
         }
         Some(format!("{text}. {reason}"))
     })
-}
-
-/// Expands the short form that tables show.
-fn clause(reason: &Reason, incident: &Incident) -> String {
-    use Unavailability::*;
-    match reason {
-        Reason::Obstacle(NoLeader) => "no replica could become the leader".into(),
-        Reason::Obstacle(LeaderStopped) => "the leader had stopped".into(),
-        Reason::Obstacle(LeaderPaused) => "the leader was paused".into(),
-        Reason::Obstacle(LeaderCutOff) => "no producer could reach the leader".into(),
-        Reason::Obstacle(ProducersRetransmit) => "producers waited for TCP to retransmit".into(),
-        Reason::Obstacle(FollowerRetransmits(id)) => {
-            format!("broker {id} waited for TCP to retransmit")
-        }
-        Reason::Obstacle(LeaderNotReady) => {
-            "the new leader did not know of its election yet".into()
-        }
-        Reason::Obstacle(LeaderSlow) => "the leader was slow".into(),
-        Reason::Obstacle(UnderMinIsr) => "the ISR was smaller than min.insync.replicas".into(),
-        Reason::Obstacle(WaitsForFollower(id)) => {
-            let first = incident.events.iter().find(|it| it.broker == *id);
-            let state = match first.map(|it| it.kind) {
-                Some(BrokerChangeKind::Stopped | BrokerChangeKind::ShutdownTimedOut) => {
-                    ", which had stopped"
-                }
-                Some(BrokerChangeKind::Paused) => ", which was paused",
-                _ => "",
-            };
-            format!("the leader waited for its follower on broker {id}{state}")
-        }
-        Reason::Timeout(setting) => format!("the producer waited until {setting} expired"),
-        Reason::BufferFull => "the producer's buffer.memory was full".into(),
-        Reason::ControllerLost => "the voters had lost their active controller".into(),
-        Reason::NoMajority => "there was no controller, because the voters had no majority".into(),
-        Reason::UncleanElection => "a replica from outside the ISR was elected".into(),
-        Reason::Unknown | Reason::EventLimit => "not all reasons are known".into(),
-        Reason::Full(_) | Reason::BrieflyFull(_) => format!("it happened {reason}"),
-        Reason::Throttle(_) => format!("the reason was {reason}"),
-        Reason::OldLeader | Reason::SlowConnect | Reason::NoMetadata => format!("the {reason}"),
-        _ => reason.to_string(),
-    }
 }
 
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {

@@ -1,0 +1,111 @@
+//! An *episode* is a period in which one partition affected clients or changed its leader.
+
+mod reason;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::event::BrokerChangeKind;
+pub(crate) use reason::Reason;
+pub use reason::describe_outage;
+
+use super::partition::PartitionHistory;
+
+/// A change of a broker, with its time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BrokerEvent {
+    pub at_ns: u64,
+    pub broker: i32,
+    pub kind: BrokerChangeKind,
+}
+
+/// A period in which one partition had waits, errors, losses, duplicates, outages or elections. A
+/// gap of more than one second ends it.
+pub(crate) struct Episode {
+    pub partition: String,
+    /// The leader at the start, then each new one; `None` for no leader.
+    pub leaders: Vec<Option<i32>>,
+    pub impact: Impact,
+}
+
+/// The effect of one or more episodes on clients. Times are nanoseconds.
+#[derive(Clone, Default)]
+pub(crate) struct Impact {
+    pub time: Range<u64>,
+    /// The longest outage of one partition.
+    pub unavailable_ns: u64,
+    /// An outage had not ended when the run did.
+    pub is_open: bool,
+    /// The longest uninterrupted time for which the brokers' state explains a wait.
+    pub(super) explained_ns: u64,
+    /// The longest wait of a record; 0 if none was delayed.
+    pub wait_ns: u64,
+    /// The reasons for the unavailability and the waits, in the order in which they began.
+    pub reasons: Vec<Reason>,
+    /// Failed attempts to send a batch, by Kafka's name for the error.
+    pub errors: BTreeMap<&'static str, u64>,
+    /// The number of lost acknowledged records, by the name of the cause.
+    pub lost: BTreeMap<&'static str, u64>,
+    /// The number of records that were appended twice.
+    pub duplicated: u64,
+}
+
+impl Impact {
+    pub(super) fn during(from: SimTime, until: SimTime) -> Self {
+        Impact {
+            time: from.as_nanos()..until.as_nanos(),
+            ..Impact::default()
+        }
+    }
+
+    pub(super) fn add(&mut self, other: &Impact) {
+        self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
+        self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
+        self.explained_ns = self.explained_ns.max(other.explained_ns);
+        self.wait_ns = self.wait_ns.max(other.wait_ns);
+        for reason in &other.reasons {
+            self.add_reason(reason.clone());
+        }
+        for (name, count) in &other.errors {
+            *self.errors.entry(name).or_default() += count;
+        }
+        for (cause, count) in &other.lost {
+            *self.lost.entry(cause).or_default() += count;
+        }
+        self.duplicated += other.duplicated;
+        self.is_open |= other.is_open;
+    }
+
+    pub(super) fn add_reason(&mut self, reason: Reason) {
+        if !self.reasons.contains(&reason) {
+            self.reasons.push(reason);
+        }
+    }
+
+    /// Combines the impacts of episodes.
+    pub(crate) fn of<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Impact {
+        let mut impacts = episodes.into_iter().map(|episode| &episode.impact);
+        let mut sum = impacts.next().cloned().unwrap_or_default();
+        impacts.for_each(|impact| sum.add(impact));
+        sum
+    }
+}
+
+impl Episode {
+    pub(super) fn new(name: &str, history: &PartitionHistory, impact: Impact) -> Self {
+        let first = history
+            .leaders
+            .partition_point(|(at, _)| *at < impact.time.start)
+            .max(1)
+            - 1;
+        let leaders = history.leaders[first..]
+            .iter()
+            .take_while(|(at, _)| *at <= impact.time.end);
+        Episode {
+            partition: name.into(),
+            leaders: leaders.map(|it| it.1).collect(),
+            impact,
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! The reasons for an episode, with all their wordings.
+
+use std::fmt;
+
+use isrlab_sim::event::{BrokerChangeKind, Unavailability};
+
+use super::BrokerEvent;
+
+/// Why clients were affected.
+#[derive(Clone, PartialEq)]
+pub(crate) enum Reason {
+    Obstacle(Unavailability),
+    DuringFault(String),
+    AfterFault(String),
+    Full(String),
+    BrieflyFull(String),
+    BufferFull,
+    NoMetadata,
+    SlowFollower(i32),
+    Throttle(i32),
+    RecordTooLarge,
+    Timeout(&'static str),
+    ControllerLost,
+    NoMajority,
+    UncleanElection,
+    EventLimit,
+    OldLeader,
+    OtherPartition,
+    BatchTooLarge,
+    SlowConnect,
+    ConsumerWaits,
+    Unknown,
+}
+
+impl Reason {
+    /// Returns the label for tables, and a clause in the past tense.
+    fn wordings(&self) -> [String; 2] {
+        let texts: [&str; 2] = match self {
+            Self::Obstacle(obstacle) => {
+                let [label, past, _] = obstacle_wordings(*obstacle);
+                return [label, past];
+            }
+            Self::DuringFault(name) => [
+                &format!("during fault {name}"),
+                &format!("it happened during fault {name}"),
+            ],
+            Self::AfterFault(name) => [
+                &format!("after fault {name}"),
+                &format!("it happened after fault {name}"),
+            ],
+            Self::Full(state) => [
+                &format!("while {state}"),
+                &format!("it happened while {state}"),
+            ],
+            Self::BrieflyFull(state) => [
+                &format!("only partly while {state}"),
+                &format!("it happened only partly while {state}"),
+            ],
+            Self::BufferFull => [
+                "buffer.memory full",
+                "the producer's buffer.memory was full",
+            ],
+            Self::NoMetadata => [
+                "producer waited for metadata",
+                "the producer waited for metadata",
+            ],
+            Self::SlowFollower(id) => [
+                &format!("follower {id} fell behind"),
+                &format!("follower {id} fell behind"),
+            ],
+            Self::Throttle(id) => [
+                &format!("probably the follower throttle of broker {id}"),
+                &format!("the reason was probably the follower throttle of broker {id}"),
+            ],
+            Self::RecordTooLarge => [
+                "a record exceeds replica.fetch.max.bytes",
+                "a record exceeds replica.fetch.max.bytes",
+            ],
+            Self::Timeout(setting) => [
+                &format!("{setting} expired"),
+                &format!("the producer waited until {setting} expired"),
+            ],
+            Self::ControllerLost => [
+                "active controller lost",
+                "the voters had lost their active controller",
+            ],
+            Self::NoMajority => [
+                "no controller without a majority of voters",
+                "there was no controller, because the voters had no majority",
+            ],
+            Self::UncleanElection => [
+                "unclean election",
+                "a replica from outside the ISR was elected",
+            ],
+            Self::EventLimit => ["event limit reached", "not all reasons are known"],
+            Self::OldLeader => [
+                "records waited for the old leader",
+                "the records waited for the old leader",
+            ],
+            Self::OtherPartition => [
+                "another partition of its leader was blocked",
+                "another partition of its leader was blocked",
+            ],
+            Self::BatchTooLarge => [
+                "batches exceeded max.message.bytes",
+                "batches exceeded max.message.bytes",
+            ],
+            Self::SlowConnect => [
+                "producer waited for a connection",
+                "the producer waited for a connection",
+            ],
+            Self::ConsumerWaits => ["a consumer got no records", "a consumer got no records"],
+            Self::Unknown => ["reason unknown", "not all reasons are known"],
+        };
+        texts.map(str::to_owned)
+    }
+
+    /// Returns the id of the follower that the leader waited for.
+    pub(crate) fn follower(&self) -> Option<i32> {
+        match self {
+            Self::Obstacle(Unavailability::WaitsForFollower(id)) => Some(*id),
+            _ => None,
+        }
+    }
+
+    /// Returns a clause in lower case and in the past tense. `events` are those of the incident.
+    pub(crate) fn clause(&self, events: &[BrokerEvent]) -> String {
+        let [_, clause] = self.wordings();
+        let first = events
+            .iter()
+            .find(|event| Some(event.broker) == self.follower());
+
+        clause
+            + match first.map(|event| event.kind) {
+                Some(BrokerChangeKind::Stopped | BrokerChangeKind::ShutdownTimedOut) => {
+                    ", which had stopped"
+                }
+                Some(BrokerChangeKind::Paused) => ", which was paused",
+                _ => "",
+            }
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [label, _] = self.wordings();
+        formatter.write_str(&label)
+    }
+}
+
+/// Returns the label for tables, a clause in the past tense, and one in the present tense.
+fn obstacle_wordings(obstacle: Unavailability) -> [String; 3] {
+    let texts: [&str; 3] = match obstacle {
+        Unavailability::NoLeader => [
+            "no leader",
+            "no replica could become the leader",
+            "no leader",
+        ],
+        Unavailability::LeaderStopped => [
+            "leader stopped",
+            "the leader had stopped",
+            "the leader is not running",
+        ],
+        Unavailability::LeaderPaused => [
+            "leader paused",
+            "the leader was paused",
+            "the leader is paused",
+        ],
+        Unavailability::LeaderCutOff => [
+            "leader cut off",
+            "no producer could reach the leader",
+            "producers cannot reach the leader",
+        ],
+        Unavailability::LeaderNotReady => [
+            "new leader not ready",
+            "the new leader did not know of its election yet",
+            "the new leader is not ready yet",
+        ],
+        Unavailability::LeaderSlow => ["leader slow", "the leader was slow", "the leader is slow"],
+        Unavailability::UnderMinIsr => [
+            "ISR below min.insync.replicas",
+            "the ISR was smaller than min.insync.replicas",
+            "the ISR is smaller than min.insync.replicas",
+        ],
+        Unavailability::ProducersRetransmit => [
+            "producers wait for TCP",
+            "producers waited for TCP to retransmit",
+            "producers wait for TCP to retransmit",
+        ],
+        Unavailability::FollowerRetransmits(id) => [
+            &format!("follower {id} waits for TCP"),
+            &format!("broker {id} waited for TCP to retransmit"),
+            &format!("broker {id} waits for TCP to retransmit"),
+        ],
+        Unavailability::WaitsForFollower(id) => [
+            &format!("waits for follower {id}"),
+            &format!("the leader waited for its follower on broker {id}"),
+            &format!("the leader waits for broker {id}"),
+        ],
+    };
+    texts.map(str::to_owned)
+}
+
+/// Describes one phase of an outage, as a clause in lower case and in the present tense.
+pub fn describe_outage(obstacle: Option<Unavailability>) -> String {
+    match obstacle.map(obstacle_wordings) {
+        Some([_, _, present]) => present,
+        None => "records are late".to_owned(),
+    }
+}

@@ -1,0 +1,468 @@
+//! Finds the reasons for an episode. Each function in [`RULES`] is one rule. Times are nanoseconds.
+
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
+
+use isrlab_sim::event::BrokerChangeKind::{
+    Fenced, Paused, Resumed, ShutdownTimedOut, ShuttingDown, Stopped, Unfenced,
+};
+use isrlab_sim::event::{
+    BrokerChange, Change, IsrCause, IsrChangeKind, PartitionIndex, QuorumState, Resource, Scope,
+    Unavailability,
+};
+use isrlab_sim::protocol::ProduceError;
+use isrlab_sim::protocol::quota::ThrottleSide;
+use isrlab_sim::spec::{ClusterSpec, Node};
+use isrlab_sim::summary::{RunSummary, WaitEnd};
+use itertools::{Itertools, izip};
+
+use super::episode::{BrokerEvent, Episode, Impact, Reason};
+use super::log::RunLog;
+use super::partition::{Occurrence, PartitionHistory};
+
+/// The rules run in this order. Each sees the reasons that the earlier ones have found.
+const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
+    old_leader,
+    faults_and_limits,
+    producer_waits,
+    follower_throttle,
+    mirror_fault,
+    link_faults,
+    slow_followers,
+    missing_controller,
+    unclean_election,
+];
+
+/// The facts of a run that the rules read.
+pub(super) struct RunFacts<'a> {
+    log: &'a RunLog,
+    spec: &'a ClusterSpec,
+    summary: &'a RunSummary,
+    /// The scenario's `outage.threshold`.
+    threshold_ns: u64,
+    /// The name and the occurrences of each fault.
+    faults: Vec<(&'a String, Vec<Occurrence>)>,
+    pub events: Vec<BrokerEvent>,
+    quorum_outages: Vec<((u64, u64), QuorumState)>,
+    oversized_topics: BTreeSet<String>,
+    /// By partition: the replicas that left the ISR, in order of time.
+    removals: Vec<Vec<Removal>>,
+    /// By topic and leader: the periods in which records waited for an obstacle.
+    blocked: HashMap<(&'a str, Option<i32>), Vec<Range<u64>>>,
+}
+
+/// A replica left the ISR.
+#[derive(Clone)]
+struct Removal {
+    at_ns: u64,
+    broker: i32,
+    cause: IsrCause,
+}
+
+impl<'a> RunFacts<'a> {
+    /// Collects the facts of a finished run. `episodes` has those of each partition.
+    pub(super) fn new(
+        log: &'a RunLog,
+        spec: &'a ClusterSpec,
+        summary: &'a RunSummary,
+        episodes: &[Vec<Episode>],
+    ) -> Self {
+        let threshold_ns = spec.outage_threshold.as_nanos();
+        let mut blocked = HashMap::<_, Vec<_>>::new();
+        for (own, name) in izip!(episodes, &log.layout.partitions) {
+            for Episode {
+                leaders, impact, ..
+            } in own
+            {
+                if impact.wait_ns.min(impact.explained_ns) >= threshold_ns {
+                    let key = (name.topic.as_str(), leaders[0]);
+                    blocked.entry(key).or_default().push(impact.time.clone());
+                }
+            }
+        }
+
+        let mut removals = vec![Vec::new(); episodes.len()];
+        for (at, change) in &log.changes {
+            if let Change::Isr(change) = change
+                && change.kind == IsrChangeKind::Shrink
+            {
+                removals[change.partition].extend(change.replicas.iter().map(|replica| Removal {
+                    at_ns: at.as_nanos(),
+                    broker: replica.broker,
+                    cause: replica.cause,
+                }));
+            }
+        }
+
+        let names = spec.faults.iter().map(|fault| &fault.name);
+        let occurrences = log.occurrences(spec.faults.len(), summary.duration_ns);
+        RunFacts {
+            log,
+            spec,
+            summary,
+            threshold_ns,
+            faults: names.zip(occurrences).collect(),
+            events: log.broker_events(),
+            quorum_outages: log.quorum_outages(u64::MAX),
+            oversized_topics: oversized_topics(spec, summary),
+            removals,
+            blocked,
+        }
+    }
+
+    /// Names the faults that overlap `time`, and whose scope `is_wanted`.
+    fn faults_during(&self, time: &Range<u64>, is_wanted: impl Fn(&Scope) -> bool) -> Vec<Reason> {
+        let applies = |fault: &Occurrence| touches(time, fault.period) && is_wanted(&fault.scope);
+        self.faults
+            .iter()
+            .filter(|(_, occurrences)| occurrences.iter().any(applies))
+            .map(|&(name, _)| Reason::DuringFault(name.clone()))
+            .collect()
+    }
+
+    /// Returns whether a record waited clearly longer than the brokers' state explains.
+    fn has_long_wait(&self, impact: &Impact) -> bool {
+        impact.wait_ns > impact.explained_ns.saturating_add(self.threshold_ns)
+    }
+}
+
+/// The facts of a run, as seen from one partition.
+pub(super) struct PartitionFacts<'a> {
+    pub run: &'a RunFacts<'a>,
+    pub index: PartitionIndex,
+    pub history: &'a PartitionHistory,
+}
+
+impl PartitionFacts<'_> {
+    /// Applies all rules to an episode of this partition.
+    pub(super) fn explain(&self, episode: &mut Episode) {
+        for rule in RULES {
+            rule(self, episode);
+        }
+    }
+
+    /// Names the faults that can have kept records from a consumer.
+    pub(super) fn explain_consumer_wait(&self, impact: &mut Impact) {
+        let is_other = |node: &Node| matches!(node, Node::Broker(_)) && self.is_unrelated(node);
+        let faults = self.run.faults_during(&impact.time, |scope| {
+            scope.affects_partition(self.index, is_other)
+        });
+        impact.reasons.extend(faults);
+    }
+
+    fn topic(&self) -> &str {
+        &self.run.log.layout.partitions[self.index].topic
+    }
+
+    fn brokers(&self) -> &[i32] {
+        &self.run.log.layout.partitions[self.index].brokers
+    }
+
+    /// Returns whether writes to this partition do not need the node.
+    fn is_unrelated(&self, node: &Node) -> bool {
+        let spec = self.run.spec;
+        match node {
+            Node::Broker(id) => !self.brokers().contains(id),
+            Node::Client(client) => !spec.producers.iter().any(|producer| {
+                producer.name == *client && spec.topics[producer.topic].name == self.topic()
+            }),
+            Node::Controller | Node::Voter(_) => false,
+        }
+    }
+
+    fn is_affected_by(&self, scope: &Scope) -> bool {
+        scope.affects_partition(self.index, |node: &Node| self.is_unrelated(node))
+    }
+
+    /// Returns the events that ended a wait in a producer during `time`, including its end.
+    fn wait_ends(&self, time: Range<u64>) -> impl Iterator<Item = (u64, WaitEnd)> {
+        let first_at = |at| (self.index, at, WaitEnd::SlowConnect);
+        let ends = &self.run.summary.wait_ends;
+        ends.range(first_at(time.start)..first_at(time.end + 1))
+            .map(|&(_, at, end)| (at, end))
+    }
+}
+
+/// Returns whether two periods overlap or touch.
+fn touches(time: &Range<u64>, (from, until): (u64, u64)) -> bool {
+    from <= time.end && time.start <= until
+}
+
+/// A producer can keep waiting for a leader that has been replaced.
+fn old_leader(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    if facts.run.has_long_wait(&episode.impact) && episode.leaders.len() > 1 {
+        episode.impact.add_reason(Reason::OldLeader);
+    }
+}
+
+/// Names faults and exhausted limits for a wait or a loss that the brokers' state does not explain.
+fn faults_and_limits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let run = facts.run;
+    let is_shortage = |reason: &Reason| matches!(reason, Reason::BufferFull | Reason::NoMetadata);
+
+    let has_only_loss =
+        !impact.lost.is_empty() && impact.wait_ns.max(impact.explained_ns) < run.threshold_ns;
+    let has_hidden_wait = run.has_long_wait(impact) && impact.reasons.iter().all(is_shortage);
+    if !has_only_loss && !has_hidden_wait {
+        return;
+    }
+
+    let mut limit = None;
+    if has_hidden_wait {
+        limit = exhausted_limit(facts, impact, &episode.leaders);
+
+        // A broker handles the requests of a connection one by one.
+        let blocked = run.blocked.get(&(facts.topic(), episode.leaders[0]));
+        if blocked
+            .into_iter()
+            .flatten()
+            .any(|other| touches(&impact.time, (other.start, other.end)))
+        {
+            impact.add_reason(Reason::OtherPartition);
+        }
+        if impact
+            .errors
+            .contains_key(ProduceError::MessageTooLarge.name())
+        {
+            impact.add_reason(Reason::BatchTooLarge);
+        }
+    }
+
+    // A fault elsewhere can fill a resource or a buffer that partitions share.
+    let is_shared = limit.is_some() || impact.reasons.contains(&Reason::BufferFull);
+    let faults = run.faults_during(&impact.time, |scope| {
+        is_shared || facts.is_affected_by(scope)
+    });
+
+    // A full buffer or a brief election is an effect of the fault, so name only the fault.
+    if has_only_loss && !faults.is_empty() {
+        impact.reasons.clear();
+    }
+    impact.reasons.splice(..0, limit.into_iter().chain(faults));
+}
+
+/// Returns the size limit or the full resource that most likely delayed the writes.
+fn exhausted_limit(
+    facts: &PartitionFacts<'_>,
+    impact: &Impact,
+    leaders: &[Option<i32>],
+) -> Option<Reason> {
+    // A blocked follower fills its connection with the same bytes again and again.
+    if facts.run.oversized_topics.contains(facts.topic()) {
+        return Some(Reason::RecordTooLarge);
+    }
+
+    // All partitions of a producer share its `buffer.memory`.
+    let is_blocked = impact.reasons.contains(&Reason::BufferFull);
+    let full = facts.run.summary.resources.iter().filter(|usage| {
+        let time = usage.first_full.zip(usage.last_full);
+        time.is_some_and(|(first, last)| touches(&impact.time, (first.as_nanos(), last.as_nanos())))
+    });
+    let usage = full
+        .filter(|usage| is_blocked || can_delay(&usage.resource, leaders))
+        .rev()
+        .max_by_key(|usage| (can_delay(&usage.resource, leaders), usage.full_ns))?;
+
+    let state = match &usage.resource {
+        disk @ Resource::Disk(_) => format!("{disk} was saturated"),
+        other => format!("{other} was full"),
+    };
+    if usage.full_ns < (impact.time.end - impact.time.start) / 4 {
+        Some(Reason::BrieflyFull(state))
+    } else {
+        Some(Reason::Full(state))
+    }
+}
+
+/// A socket buffer delays only the writes that it carries to a leader, or from there to a follower.
+fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
+    let Resource::SocketBuffer { from, to, .. } = resource else {
+        return true;
+    };
+    match (from, to) {
+        (Node::Client(_), Node::Broker(id)) | (Node::Broker(id), Node::Broker(_)) => {
+            leaders.contains(&Some(*id))
+        }
+        _ => false,
+    }
+}
+
+/// Names the connections and timeouts that a producer waited for after the obstacles.
+fn producer_waits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    if !facts.run.has_long_wait(impact) {
+        return;
+    }
+
+    let ends = facts.wait_ends(impact.time.start + impact.explained_ns..impact.time.end);
+    for end in BTreeSet::from_iter(ends.map(|(_, end)| end)) {
+        impact.add_reason(match end {
+            WaitEnd::SlowConnect => Reason::SlowConnect,
+            WaitEnd::Timeout(setting) => Reason::Timeout(setting),
+        });
+    }
+}
+
+/// A new leader epoch makes a follower forget its lag, so its throttle applies even in the ISR.
+/// The summary does not have the times of a throttle, so this is a guess for waits without another reason.
+fn follower_throttle(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    if !facts.run.has_long_wait(impact) || !impact.reasons.is_empty() {
+        return;
+    }
+
+    let throttles = facts.run.summary.throttled.iter();
+    let longest = throttles
+        .filter(|usage| {
+            usage.side == ThrottleSide::Follower && facts.brokers().contains(&usage.broker)
+        })
+        .max_by_key(|usage| usage.limited_ns);
+    impact.add_reason(longest.map_or(Reason::Unknown, |usage| Reason::Throttle(usage.broker)));
+}
+
+/// Names the latest fault of a mirror that writes to the partition, if it overlaps the episode or precedes its duplicates.
+fn mirror_fault(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    if !impact.reasons.is_empty() {
+        return;
+    }
+
+    let starts = facts.run.faults.iter().filter_map(|(name, occurrences)| {
+        let last = occurrences
+            .iter()
+            .rfind(|fault| fault.period.0 <= impact.time.end)?;
+        let is_near = impact.time.start <= last.period.1 || impact.duplicated > 0;
+        let writes =
+            matches!(&last.scope, Scope::Reader(targets) if targets.contains(&facts.index));
+        (is_near && writes).then_some((last.period.0, *name))
+    });
+    if let Some((_, name)) = starts.max() {
+        impact.add_reason(Reason::AfterFault(name.clone()));
+    }
+}
+
+/// A leader also waits for a healthy follower if the network is at fault. This names such faults, and keeps only
+/// the followers that failed or that a fault was aimed at.
+fn link_faults(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let time = &impact.time;
+    let links = facts.run.faults_during(time, |scope| {
+        matches!(scope, Scope::Links { .. }) && facts.is_affected_by(scope)
+    });
+    let may_be_network = |reason: &Reason| {
+        *reason == Reason::Obstacle(Unavailability::LeaderCutOff) || reason.follower().is_some()
+    };
+    if links.is_empty() || !impact.reasons.iter().any(may_be_network) {
+        return;
+    }
+
+    let is_suspect = |id| {
+        let mut events = facts.run.events.iter();
+        let last = events.rfind(|event| event.broker == id && event.at_ns <= time.end);
+        let has_failed = last.is_some_and(|event| {
+            event.at_ns >= time.start || !matches!(event.kind, Unfenced | Resumed)
+        });
+        let is_aimed_at = |scope: &Scope| {
+            scope.affects_broker(id) && !matches!(scope, Scope::Links { from: None, .. })
+        };
+        has_failed || !facts.run.faults_during(time, is_aimed_at).is_empty()
+    };
+    impact
+        .reasons
+        .retain(|reason| !links.contains(reason) && reason.follower().is_none_or(is_suspect));
+    impact.reasons.splice(..0, links);
+}
+
+/// A follower that fetches too slowly is no obstacle in the brokers' state. It shows when its leader removes it,
+/// in an outage that has had no other reason for longer than the threshold.
+fn slow_followers(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let phases = &facts.history.outages;
+
+    for removal in &facts.run.removals[facts.index] {
+        let at = removal.at_ns;
+        if removal.cause == IsrCause::Controller || !touches(&impact.time, (at, at)) {
+            continue;
+        }
+
+        if let Some(phase) = phases.get(phases.partition_point(|phase| phase.until_ns < at))
+            && phase.reason.is_none()
+            && at.saturating_sub(phase.from_ns) > facts.run.threshold_ns
+        {
+            impact.reasons.retain(|reason| *reason != Reason::Unknown);
+            impact.add_reason(Reason::SlowFollower(removal.broker));
+        }
+    }
+}
+
+/// Says why no controller could end an outage.
+fn missing_controller(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    for &((from, until), state) in &facts.run.quorum_outages {
+        if impact.unavailable_ns > 0 && from < impact.time.end && impact.time.start < until {
+            impact.add_reason(match state {
+                QuorumState::NoMajority => Reason::NoMajority,
+                _ => Reason::ControllerLost,
+            });
+        }
+    }
+}
+
+/// Names the election of a replica from outside the ISR.
+fn unclean_election(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let mut elections = facts.history.unclean_elections.iter();
+    if elections.any(|&at| touches(&impact.time, (at, at))) {
+        impact.add_reason(Reason::UncleanElection);
+    }
+}
+
+/// Returns the topics with records that no follower can fetch; none if a size limit may have kept those out of the logs.
+pub(crate) fn oversized_topics(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
+    (0..spec.topics.len())
+        .filter(|&it| summary.too_large.is_empty() && spec.blocks_followers(it))
+        .map(|it| &spec.topics[it])
+        .filter(|topic| topic.partitions.iter().any(|it| it.replicas.len() > 1))
+        .map(|topic| topic.name.clone())
+        .collect()
+}
+
+impl RunLog {
+    /// Returns the events of each broker, from its first failure on.
+    pub(crate) fn broker_events(&self) -> Vec<BrokerEvent> {
+        let (mut failed, mut events) = (BTreeSet::new(), Vec::new());
+        for (at, change) in &self.changes {
+            if let &Change::Broker(BrokerChange { broker, kind }) = change {
+                if matches!(
+                    kind,
+                    Fenced | Paused | ShuttingDown | ShutdownTimedOut | Stopped
+                ) {
+                    failed.insert(broker);
+                }
+                if failed.contains(&broker) {
+                    events.push(BrokerEvent {
+                        at_ns: at.as_nanos(),
+                        broker,
+                        kind,
+                    });
+                }
+            }
+        }
+        events
+    }
+
+    /// Returns the periods up to `end_ns` in which the voters had no active controller, in nanoseconds.
+    pub fn quorum_outages(&self, end_ns: u64) -> Vec<((u64, u64), QuorumState)> {
+        let states = self.changes.iter().filter_map(|(at, change)| match change {
+            Change::Controller { state, .. } => Some((at.as_nanos().min(end_ns), *state)),
+            _ => None,
+        });
+        states
+            .chain([(end_ns, QuorumState::Active)])
+            .tuple_windows()
+            .map(|((from, state), (until, _))| ((from, until), state))
+            .filter(|&((from, until), state)| from < until && state != QuorumState::Active)
+            .collect()
+    }
+}
