@@ -1,7 +1,6 @@
 //! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
 
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
-use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::formula::{Formula, MirrorFormula};
@@ -120,6 +119,7 @@ pub(crate) fn evidence(check: &Check) -> String {
         partitions,
         records,
         invariant,
+        ..
     }) = check.violation.as_deref()
     else {
         return check.evidence.clone();
@@ -141,11 +141,9 @@ pub(crate) fn evidence(check: &Check) -> String {
     } else {
         human::counted(*records, "record") + " "
     };
-    let cause = match check.cause {
-        None => String::new(),
-        Some(Cause::Unknown) => "; cause unknown".to_owned(),
-        Some(cause) => format!("; cause: {}", cause.name()),
-    };
+    let cause = check
+        .cause_label()
+        .map_or(String::new(), |label| format!("; cause: {label}"));
     let allowed = allowed_by
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));

@@ -4,7 +4,10 @@
 
 use isrlab_scenarios::{Expectation, Scenario};
 pub use isrlab_scenarios::{Margin, Status};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
+use isrlab_sim::properties::Property;
+use isrlab_sim::spec::ClusterSpec;
 use serde::{Deserialize, Serialize};
 
 use crate::{CheckId, CheckKind, ExitCode};
@@ -138,6 +141,53 @@ pub struct Violation {
     pub records: u64,
     /// `None` for a built-in property.
     pub invariant: Option<InvariantFacts>,
+    /// Set if the run had a custom ISR rule, and no known cause explains the violation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspect: Option<SuspectRule>,
+}
+
+/// A custom ISR rule that is the likely cause of a violation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuspectRule {
+    /// Its name without the profile, such as `hybrid`.
+    pub name: String,
+    /// The built-in profile that it changes.
+    pub base: String,
+    /// The longest time between two fetches of a follower that keeps up. Set if the property is about such followers.
+    pub fetch_gap_ns: Option<u64>,
+}
+
+impl SuspectRule {
+    /// Returns the rule of `spec` as the suspect for a violation of `property`; `None` without a custom rule.
+    pub(crate) fn of(spec: &ClusterSpec, property: Property) -> Option<Self> {
+        spec.profile.custom_rule()?;
+
+        let profile = spec.profile.name();
+        let (base, name) = profile
+            .split_once('+')
+            .unwrap_or((spec.profile.base_name(), profile));
+        let needs_keeping_up =
+            matches!(property, Property::StaysInIsr | Property::NewLeaderKeepsIsr);
+        Some(SuspectRule {
+            name: name.to_owned(),
+            base: base.to_owned(),
+            fetch_gap_ns: needs_keeping_up
+                .then(|| spec.replication.replica_lag_time_max.as_nanos() / 2),
+        })
+    }
+
+    fn explanation(&self) -> String {
+        let SuspectRule { name, base, .. } = self;
+        let mut text =
+            format!("The rule {name} is the likely cause, unless {base} without it fails too.");
+        if let Some(gap) = self.fetch_gap_ns.map(SimDuration::from_nanos) {
+            text += &format!(
+                " A follower keeps up if it fetches all new records at least every {gap}, which is half of \
+                 replica.lag.time.max.ms. So it also keeps up during a shorter pause."
+            );
+        }
+        text
+    }
 }
 
 /// The details of an [`InvariantViolation`](isrlab_sim::summary::InvariantViolation).
@@ -258,13 +308,30 @@ impl Check {
         invariant.map_or("", |facts| &facts.text)
     }
 
+    /// Returns the custom ISR rule that is the likely cause of the violation.
+    pub fn suspect(&self) -> Option<&SuspectRule> {
+        self.violation.as_ref()?.suspect.as_ref()
+    }
+
+    /// Returns the cause for display: its name, or `probably the rule hybrid`.
+    pub fn cause_label(&self) -> Option<String> {
+        match self.suspect() {
+            Some(rule) => Some(format!("probably the rule {}", rule.name)),
+            None => self.cause.map(|cause| cause.name().to_owned()),
+        }
+    }
+
     /// Returns the explanation of the cause, or advice, in complete sentences; it may be empty.
-    pub fn explanation(&self) -> &'static str {
+    pub fn explanation(&self) -> String {
         if (self.kind, self.status) == (CheckKind::Settling, Status::NotTested) {
             return "The cluster had not come to rest when the load ended, so the results may be incomplete. \
-                    Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.";
+                    Use a longer --duration. If the scenario is meant to end this way, add open.ended = true.".to_owned();
         }
-        self.cause.map_or("", |cause| cause.describe().1)
+
+        match self.suspect() {
+            Some(rule) => rule.explanation(),
+            None => self.cause.map_or("", |cause| cause.describe().1).to_owned(),
+        }
     }
 }
 

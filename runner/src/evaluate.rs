@@ -11,7 +11,8 @@ use isrlab_sim::summary::{
 use itertools::Itertools;
 
 use crate::{
-    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, Violation,
+    Cell, Check, CheckId, CheckKind, Fact, HEADLINES, InvariantFacts, Policy, Status, SuspectRule,
+    Violation,
 };
 
 /// Returns the checks of a run that reached its end.
@@ -119,6 +120,8 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 partitions: 1,
                 records: found.records,
                 invariant: None,
+                suspect: SuspectRule::of(&cell.spec, found.property)
+                    .filter(|_| found.cause == Cause::Unknown),
             })),
             ..Check::new(found.property, status, evidence)
         };
@@ -215,6 +218,7 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
         partition: cell.layout.partitions[first.partition].to_string(),
         partitions: result.partitions,
         records: 0,
+        suspect: None,
         invariant: Some(InvariantFacts {
             text: result.text.clone(),
             follower: first.follower,

@@ -33,7 +33,9 @@ pub mod stats;
 mod sweep;
 mod unvalidated;
 
-pub use check::{Check, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, Violation};
+pub use check::{
+    Check, CheckTotal, InvariantFacts, Margin, Outcome, Policy, Status, SuspectRule, Violation,
+};
 pub use check_id::{CheckId, CheckKind, Fact};
 pub use control::{Control, Progress, parallel};
 pub use error::RunError;

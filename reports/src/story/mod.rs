@@ -272,7 +272,7 @@ fn other_partitions(
 /// Returns the headline and the last paragraph.
 fn describe_violation(check: &Check, violation: &Violation) -> (String, String) {
     let property = &check.name;
-    let cause = check.cause.map_or("", Cause::name);
+    let cause = check.cause_label().unwrap_or_default();
     let partition = &violation.partition;
     if let Some(invariant) = &violation.invariant {
         return (

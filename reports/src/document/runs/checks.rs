@@ -275,7 +275,7 @@ fn item(results: &Results, totals: &[&CheckTotal], quote: Quote) -> Item {
     let lines = lines.filter(|line| plan.cells() > 1 || *line != totals[0].profile);
     let more = (quoted.len() > QUOTED_MAX)
         .then(|| format!("checks.csv has {} more", count(quoted.len() - QUOTED_MAX)));
-    let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation().to_owned());
+    let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation());
     Item {
         mark: document::Mark::from(*outcome),
         text,

@@ -225,10 +225,7 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
         many => format!(". There are {many} more problems"),
     };
     // The clause about a loss has its own causes.
-    let cause = check
-        .cause
-        .filter(|_| !has_loss(&harms))
-        .map(|cause| cause.name());
+    let cause = check.cause_label().filter(|_| !has_loss(&harms));
     let cause = in_brackets("cause: ", cause.into_iter());
     let cells = cells_of(results, first);
     Some(format!(
@@ -240,7 +237,7 @@ pub(crate) fn worst_check(results: &Results) -> Option<String> {
 
 fn loss_causes(results: &Results) -> String {
     let losses = results.about(Property::AcknowledgedIsKept);
-    let causes = losses.filter_map(|total| Some(total.check.cause?.name()));
+    let causes = losses.filter_map(|total| total.check.cause_label());
     in_brackets("cause: ", causes.unique())
 }
 

@@ -168,8 +168,10 @@ fn describe(results: &Results, (finding, totals): &Found<'_>) -> Item {
     let sentence = match (finding.kind, check.sentence()) {
         (CheckKind::Expectation, _) => format!("The expectation \"{name}\" fails in {runs}."),
         (_, "") => format!("{name} in {runs}: {}", evidence(check)),
-        _ if check.cause.is_none() => format!("{name} is violated in {runs}."),
-        _ => format!("{name} is violated in {runs} (cause: {}).", finding.detail),
+        _ => {
+            let cause = human::in_brackets("cause: ", check.cause_label().into_iter());
+            format!("{name} is violated in {runs}{cause}.")
+        }
     };
     let mut details = Vec::new();
     if finding.kind != CheckKind::Expectation && !check.sentence().is_empty() {
