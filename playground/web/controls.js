@@ -70,7 +70,7 @@ isrlab.controls = (() => {
       .split(/(\w-\d+)/)
       .map((part, i) => (i % 2 ? h("span", { class: "unbroken" }, part) : part));
 
-  function events(all, seek) {
+  function events(all, show) {
     const title = "Show the cluster at this time";
     const why = (causes) =>
       h(
@@ -87,7 +87,7 @@ isrlab.controls = (() => {
       h(
         "li",
         { key: `${at} ${summary}`, class: tone, "data-at": at },
-        h("button", { class: "jump", title, onClick: () => seek(at) }, seconds(at)),
+        h("button", { class: "jump", title, onClick: () => show(at, summary) }, seconds(at)),
         " ",
         unbroken(summary),
         causes.length > 0 && why(causes),

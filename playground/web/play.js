@@ -417,7 +417,10 @@
   }
 
   function showEvents() {
-    const list = ({ events }) => controls.events(events, seek);
+    const list = ({ profile, events }) =>
+      controls.events(events, (at, summary) =>
+        seekStep(at, (step) => step.profile === profile && step.summary === summary),
+      );
     render("events", controls.perPlayback(drawnPlaybacks(), list));
     highlightCurrentEvent();
   }
@@ -432,6 +435,8 @@
     const events = playbacks.flatMap(({ profile, events }) =>
       events.map(({ at, summary, causes }) => ({
         at,
+        profile,
+        summary,
         heading: `${seconds(at)}${playbacks.length > 1 ? `, ${profile}` : ""}: ${summary}. `,
         text: causes.join(" "),
       })),
@@ -495,10 +500,15 @@
   function seekEvent(direction) {
     const times = eventTimes().sort((a, b) => direction * (a - b));
     const target = times.find((at) => direction * (at - state.time) > EPSILON);
-    if (target === undefined) return;
-    const step = story.findIndex(({ at, heading }) => heading && at === target);
-    if (step >= 0) showStoryStep(step);
-    seek(target);
+    if (target !== undefined) seekStep(target, ({ heading }) => heading);
+  }
+
+  /** Moves to the time of an event, and shows its step. Without one, it shows the latest step before. */
+  function seekStep(time, isWanted) {
+    const earlier = story.filter(({ at }) => at !== null && at <= time).sort((a, b) => a.at - b.at);
+    const step = earlier.find((step) => step.at === time && isWanted(step)) ?? earlier.at(-1);
+    showStoryStep(step ? story.indexOf(step) : 0);
+    seek(time);
   }
 
   /** The requested animation frame; null while paused. */

@@ -342,3 +342,22 @@ test("the chart is drawn again for a narrower window", async ({ serverUrl, open 
   await page.setViewportSize({ width: 500, height: 800 });
   await expect.poll(stretch).toBeCloseTo(before, 1);
 });
+
+testBothBackends("the story follows a click on the time of a step", async (open) => {
+  const page = await open();
+  await breakBroker(page, 1, "Kill");
+  await expectEvent(page, "Broker 1 is fenced");
+
+  // These steps have the same time.
+  for (const text of ["Broker 2 is elected", "Broker 1 is fenced"]) {
+    await page.locator("#events li", { hasText: text }).locator(".jump").first().click();
+    await expect(page.locator("#story-text b")).toContainText(text);
+  }
+  await saveScreenshot(page, "clicked-step");
+});
+
+test("the story's buttons are disabled while the page loads", async ({ serverUrl, page }) => {
+  await page.route("**/request", () => {});
+  await page.goto(serverUrl);
+  for (const id of ["#back", "#next"]) await expect(page.locator(id)).toBeDisabled();
+});

@@ -20,7 +20,7 @@ use itertools::Itertools;
 use step::Draft;
 pub use step::{Actor, Step, Tone, Weight};
 
-use crate::human::{counted, joined, listed};
+use crate::human::{counted, joined, listed, ms, time};
 use crate::run_log::RunDetails;
 
 const STEPS_MAX: usize = 1_000;
@@ -82,42 +82,69 @@ pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
     drafts.into_iter().map(Draft::finish).collect()
 }
 
-/// Merges equal steps of different partitions, and names those. The first one gives the causes.
-fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft<'a>> {
-    let all = &run.log.layout.partitions;
-    let mut groups: Vec<(Draft<'_>, BTreeSet<PartitionIndex>)> = Vec::new();
-    let mut latest = BTreeMap::<String, usize>::new();
-    for draft in drafts {
-        let is_close = |first: &Draft<'_>| {
-            first.step.at == draft.step.at
-                || (all.len() > SMALL_CLUSTER_PARTITIONS
-                    && draft.step.at - first.step.at < MERGE_WINDOW)
-        };
-        if let Some((&index, partition)) = latest.get(&draft.step.text).zip(draft.partition)
-            && is_close(&groups[index].0)
-            && !groups[index].1.contains(&partition)
-        {
-            groups[index].1.insert(partition);
-        } else {
-            latest.insert(draft.step.text.clone(), groups.len());
-            let partitions = BTreeSet::from_iter(draft.partition);
-            groups.push((draft, partitions));
+/// Equal steps of different partitions.
+struct Group<'a> {
+    /// The earliest step, which gives the time and the causes.
+    first: Draft<'a>,
+    last_at: SimTime,
+    partitions: BTreeSet<PartitionIndex>,
+}
+
+impl<'a> Group<'a> {
+    /// Returns one step that names the partitions, and the last time if it differs from the first.
+    fn into_draft(self, run: LoggedRun<'_>) -> Draft<'a> {
+        let mut draft = self.first;
+        let count = self.partitions.len();
+        if count > 1 {
+            let [first, last] = [draft.step.at, self.last_at].map(|at| time(ms(at.as_nanos())));
+            draft.values = if first == last {
+                String::new()
+            } else {
+                format!("the last at {last}")
+            };
         }
-    }
-    let named = groups.into_iter().map(|(mut draft, partitions)| {
-        let names = partitions
+
+        let names = self
+            .partitions
             .iter()
             .take(NAMES_MAX)
-            .map(|&it| all[it].to_string());
-        let others =
-            (partitions.len() > NAMES_MAX).then(|| counted(partitions.len() - NAMES_MAX, "other"));
-        if partitions.len() > 1 {
-            draft.values.clear();
-        }
+            .map(|&index| run.log.layout.partitions[index].to_string());
+        let others = (count > NAMES_MAX).then(|| counted(count - NAMES_MAX, "other"));
         draft.values = joined(&listed(names.chain(others)), ": ", &draft.values);
         draft
-    });
-    named.collect()
+    }
+}
+
+/// Merges the steps of different partitions that have the same text and origin, and are close in time.
+fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft<'a>> {
+    let is_large = run.log.layout.partitions.len() > SMALL_CLUSTER_PARTITIONS;
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    let mut latest = BTreeMap::<_, usize>::new();
+
+    for draft in drafts {
+        let at = draft.step.at;
+        let key = (draft.step.text.clone(), draft.origin);
+        let is_close = |first: SimTime| first == at || (is_large && at - first < MERGE_WINDOW);
+
+        if let Some((&index, partition)) = latest.get(&key).zip(draft.partition)
+            && is_close(groups[index].first.step.at)
+            && groups[index].partitions.insert(partition)
+        {
+            groups[index].last_at = at;
+        } else {
+            latest.insert(key, groups.len());
+            groups.push(Group {
+                partitions: BTreeSet::from_iter(draft.partition),
+                last_at: at,
+                first: draft,
+            });
+        }
+    }
+
+    groups
+        .into_iter()
+        .map(|group| group.into_draft(run))
+        .collect()
 }
 
 impl RunDetails {

@@ -228,6 +228,7 @@ impl<'a> Narrator<'a> {
                     .by([Controller])
                     .by(it.to.map(Broker))
                     .tone(tone)
+                    .origin(it.from)
                     .because(move || causes.of_election(ns, it));
             }
             Change::Isr(ref it) => {
@@ -700,6 +701,7 @@ impl<'a> Narrator<'a> {
                         format!("producers cannot write{acks}: {}", describe_outage(reason)),
                     )
                     .tone(Tone::Bad)
+                    .origin(causes.leader(from_ns, partition))
                     .because(move || causes.of_outage(from_ns, partition, reason));
                 }
                 let began = phases[0].from_ns;

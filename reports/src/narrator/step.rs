@@ -67,6 +67,8 @@ pub(super) struct Draft<'a> {
     pub partition: Option<PartitionIndex>,
     /// The part of the text that differs between partitions.
     pub values: String,
+    /// The broker that its causes are about, if the text does not name it. Steps with different ones are never merged.
+    pub origin: Option<i32>,
     causes: Box<dyn FnOnce() -> Vec<String> + 'a>,
 }
 
@@ -83,6 +85,7 @@ impl<'a> Draft<'a> {
             },
             partition: None,
             values: String::new(),
+            origin: None,
             causes: Box::new(Vec::new),
         }
     }
@@ -94,6 +97,11 @@ impl<'a> Draft<'a> {
 
     pub(crate) fn tone(&mut self, tone: Tone) -> &mut Self {
         self.step.tone = tone;
+        self
+    }
+
+    pub(crate) fn origin(&mut self, broker: Option<i32>) -> &mut Self {
+        self.origin = broker;
         self
     }
 
