@@ -96,7 +96,7 @@ fn a_consumer_that_is_cut_off_has_an_incident() {
     let rows = lab.rows("o/incidents.csv");
     assert_eq!(
         rows[0]["reasons"],
-        "a consumer got no records;during fault f"
+        "during fault f;a consumer got no records"
     );
 }
 

@@ -45,6 +45,7 @@ mod play;
 mod premises;
 mod progress;
 mod readme;
+mod reasons;
 mod report;
 mod reproduce;
 mod require_and_allow;

@@ -13,9 +13,10 @@ use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Stop};
 use isrlab_sim::summary::RunSummary;
 
 use super::kafka_errors::explain_produce_error;
-use crate::human::{count, counted, duration, ms, time};
+use crate::human::{capitalized, count, counted, duration, ms, time};
 use crate::run_log::{
-    Burst, Occurrence, Outage, PartitionHistory, RunLog, StaleLeader, describe_outage,
+    Burst, Incident, Occurrence, Outage, PartitionHistory, Reason, RunLog, StaleLeader,
+    describe_outage,
 };
 
 /// Says why a broker gave up, without the final full stop; `None` for other changes.
@@ -47,6 +48,7 @@ pub struct LoggedRun<'a> {
 pub(super) struct Causes<'a> {
     pub run: LoggedRun<'a>,
     pub partitions: Vec<PartitionHistory>,
+    incidents: Vec<Incident>,
     /// By fault.
     occurrences: Vec<Vec<Occurrence>>,
     /// By partition, each with whether the new leader was in the ELR.
@@ -57,6 +59,10 @@ pub(super) struct Causes<'a> {
 /// Returns the immediate cause, followed by the earlier causes that led to it.
 pub(super) fn because(immediate: impl Into<String>, earlier: Vec<String>) -> Vec<String> {
     [vec![immediate.into()], earlier].concat()
+}
+
+fn name_fault(name: &str) -> String {
+    format!("The scenario has a fault at this time: \"{name}\".")
 }
 
 /// Returns the items up to and including a time. They must be in order of time.
@@ -71,6 +77,7 @@ impl<'a> Causes<'a> {
         let mut causes = Causes {
             run,
             partitions: run.log.partitions(run.summary),
+            incidents: run.log.incidents(run.spec, run.summary),
             occurrences: run.log.occurrences(run.spec.faults.len(), end),
             elections: vec![Vec::new(); count],
             broker_changes: BTreeMap::new(),
@@ -137,7 +144,7 @@ impl<'a> Causes<'a> {
                         && it.scope.affects_broker(broker)
                 })
             })
-            .map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
+            .map(|(fault, _)| name_fault(&fault.name))
             .collect()
     }
 
@@ -314,19 +321,48 @@ impl<'a> Causes<'a> {
         }
     }
 
+    /// Explains the phase of an outage that begins at `at`: first its obstacle, then the other reasons of its episode.
     pub(crate) fn of_outage(
         &self,
         at: u64,
         partition: PartitionIndex,
-        reason: Option<Unavailability>,
+        obstacle: Option<Unavailability>,
     ) -> Vec<String> {
-        let Some(reason) = reason else {
-            return vec!["A record waits until it is both acknowledged and committed.".to_owned()];
+        let mut sentences = match obstacle {
+            Some(obstacle) => self.of_obstacle(at, partition, obstacle),
+            None => vec!["A record waits until it is both acknowledged and committed.".to_owned()],
         };
+
+        let name = self.run.log.layout.partitions[partition].to_string();
+        for incident in &self.incidents {
+            let episodes = incident.episodes.iter().filter(|episode| {
+                episode.impact.time.contains(&at)
+                    && episode.impact.unavailable_ns > 0
+                    && episode.partition == name
+            });
+            for reason in episodes.flat_map(|episode| &episode.impact.reasons) {
+                match reason {
+                    // Each obstacle has a step of its own.
+                    Reason::Obstacle(_) => {}
+                    Reason::DuringFault(name) => sentences.push(name_fault(name)),
+                    _ => sentences.push(capitalized(&reason.clause(&incident.events)) + "."),
+                }
+            }
+        }
+        sentences
+    }
+
+    /// Follows an obstacle back to the events that caused it.
+    fn of_obstacle(
+        &self,
+        at: u64,
+        partition: PartitionIndex,
+        reason: Unavailability,
+    ) -> Vec<String> {
         match (reason, self.leader(at, partition)) {
             (Unavailability::WaitsForFollower(broker), leader) => because(
                 format!(
-                    "With acks=all a write waits for every member of the ISR, and the leader still counts broker {broker} as one."
+                    "With acks=all a write waits for the high watermark, and the leader holds that back for broker {broker}."
                 ),
                 [broker]
                     .into_iter()

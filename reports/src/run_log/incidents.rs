@@ -85,7 +85,7 @@ impl RunLog {
             .map(|(impacts, history, name)| episodes_of(&name.to_string(), history, impacts))
             .collect_vec();
 
-        let facts = RunFacts::new(self, spec, summary, &by_partition);
+        let facts = RunFacts::new(self, spec, summary, partitions);
         let mut episodes = Vec::new();
         for (index, mut own, history, name) in
             izip!((0..).map(PartitionIndex), by_partition, partitions, names)

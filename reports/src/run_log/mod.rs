@@ -14,7 +14,7 @@ mod writes;
 pub use details::{Details, RunDetails};
 pub use downsampler::Downsampler;
 pub use episode::describe_outage;
-pub(crate) use episode::{Episode, Impact, Reason};
+pub(crate) use episode::{Episode, Impact, Reason, Role};
 pub(crate) use incidents::Incident;
 pub(crate) use log::Burst;
 pub use log::{EVENTS_MAX, Message, PartitionSample, RunLog, Window};

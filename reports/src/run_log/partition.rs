@@ -1,5 +1,7 @@
 //! The history of each partition and fault, derived from the changes. Times are nanoseconds.
 
+use std::ops::Range;
+
 use isrlab_sim::event::{Change, IsrChangeKind, Scope, Unavailability};
 use isrlab_sim::history::Timeline;
 use isrlab_sim::summary::RunSummary;
@@ -52,6 +54,19 @@ pub struct Outage {
     pub reason: Option<Unavailability>,
 }
 
+impl Outage {
+    pub(super) fn length_ns(&self) -> u64 {
+        self.until_ns - self.from_ns
+    }
+
+    /// Returns the length of its part between two times.
+    pub(super) fn overlap_ns(&self, from_ns: u64, until_ns: u64) -> u64 {
+        self.until_ns
+            .min(until_ns)
+            .saturating_sub(self.from_ns.max(from_ns))
+    }
+}
+
 /// A period in which a replaced leader still acted as the leader.
 #[derive(Clone, Copy, Debug)]
 pub struct StaleLeader {
@@ -67,6 +82,24 @@ impl PartitionHistory {
     /// Returns the number of ISR and leader changes.
     pub fn changes(&self) -> u64 {
         self.shrinks + self.expands + self.elections
+    }
+
+    /// Returns the phases of the outages that begin during `time`.
+    pub(super) fn phases(&self, time: &Range<u64>) -> &[Outage] {
+        let first_from = |at| self.outages.partition_point(|phase| phase.from_ns < at);
+        &self.outages[first_from(time.start)..first_from(time.end)]
+    }
+
+    /// Returns for how much of `phase` the replica in `slot` was not in the controller's ISR.
+    pub(super) fn outside_isr_ns(&self, slot: usize, phase: &Outage) -> u64 {
+        let steps = &self.isr[slot];
+        let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([u64::MAX]);
+        steps
+            .iter()
+            .zip(ends)
+            .filter(|((_, is_in), _)| *is_in == Some(false))
+            .map(|(&(from, _), until)| phase.overlap_ns(from, until))
+            .sum()
     }
 
     /// Groups the outages that follow each other without a gap.

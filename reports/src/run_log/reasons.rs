@@ -7,8 +7,8 @@ use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Resumed, ShutdownTimedOut, ShuttingDown, Stopped, Unfenced,
 };
 use isrlab_sim::event::{
-    BrokerChange, Change, IsrCause, IsrChangeKind, PartitionIndex, QuorumState, Resource, Scope,
-    Unavailability,
+    BrokerChange, Change, IsrAuthor, IsrCause, IsrChangeKind, PartitionIndex, QuorumState,
+    Resource, Scope, Unavailability,
 };
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
@@ -16,14 +16,20 @@ use isrlab_sim::spec::{ClusterSpec, Node};
 use isrlab_sim::summary::{RunSummary, WaitEnd};
 use itertools::{Itertools, izip};
 
-use super::episode::{BrokerEvent, Episode, Impact, Reason};
+use super::episode::{BrokerEvent, Episode, Impact, Reason, Role};
 use super::log::RunLog;
-use super::partition::{Occurrence, PartitionHistory};
+use super::partition::{Occurrence, Outage, PartitionHistory};
+
+use crate::human::{counted, listed};
+
+/// The maximum number of producers that a reason names.
+const NAMES_MAX: usize = 3;
 
 /// The rules run in this order. Each sees the reasons that the earlier ones have found.
 const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
     old_leader,
     faults_and_limits,
+    other_partition,
     producer_waits,
     follower_throttle,
     mirror_fault,
@@ -31,6 +37,10 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
     slow_followers,
     missing_controller,
     unclean_election,
+    time_of_each_wait,
+    follower_outside_isr,
+    ending_setting,
+    some_producers,
 ];
 
 /// The facts of a run that the rules read.
@@ -47,8 +57,8 @@ pub(super) struct RunFacts<'a> {
     oversized_topics: BTreeSet<String>,
     /// By partition: the replicas that left the ISR, in order of time.
     removals: Vec<Vec<Removal>>,
-    /// By topic and leader: the periods in which records waited for an obstacle.
-    blocked: HashMap<(&'a str, Option<i32>), Vec<Range<u64>>>,
+    /// By topic and leader: the long phases of outages that have an obstacle.
+    blocked: HashMap<(&'a str, Option<i32>), Vec<(PartitionIndex, Outage)>>,
 }
 
 /// A replica left the ISR.
@@ -57,31 +67,32 @@ struct Removal {
     at_ns: u64,
     broker: i32,
     cause: IsrCause,
+    by: IsrAuthor,
 }
 
 impl<'a> RunFacts<'a> {
-    /// Collects the facts of a finished run. `episodes` has those of each partition.
+    /// Collects the facts of a finished run.
     pub(super) fn new(
         log: &'a RunLog,
         spec: &'a ClusterSpec,
         summary: &'a RunSummary,
-        episodes: &[Vec<Episode>],
+        histories: &[PartitionHistory],
     ) -> Self {
         let threshold_ns = spec.outage_threshold.as_nanos();
         let mut blocked = HashMap::<_, Vec<_>>::new();
-        for (own, name) in izip!(episodes, &log.layout.partitions) {
-            for Episode {
-                leaders, impact, ..
-            } in own
-            {
-                if impact.wait_ns.min(impact.explained_ns) >= threshold_ns {
-                    let key = (name.topic.as_str(), leaders[0]);
-                    blocked.entry(key).or_default().push(impact.time.clone());
+        for (index, history, name) in
+            izip!((0..).map(PartitionIndex), histories, &log.layout.partitions)
+        {
+            for &phase in &history.outages {
+                if phase.reason.is_some() && phase.length_ns() >= threshold_ns {
+                    let latest = history.leaders.iter().rfind(|(at, _)| *at <= phase.from_ns);
+                    let key = (name.topic.as_str(), latest.and_then(|&(_, leader)| leader));
+                    blocked.entry(key).or_default().push((index, phase));
                 }
             }
         }
 
-        let mut removals = vec![Vec::new(); episodes.len()];
+        let mut removals = vec![Vec::new(); histories.len()];
         for (at, change) in &log.changes {
             if let Change::Isr(change) = change
                 && change.kind == IsrChangeKind::Shrink
@@ -90,6 +101,7 @@ impl<'a> RunFacts<'a> {
                     at_ns: at.as_nanos(),
                     broker: replica.broker,
                     cause: replica.cause,
+                    by: change.by,
                 }));
             }
         }
@@ -120,6 +132,34 @@ impl<'a> RunFacts<'a> {
             .collect()
     }
 
+    /// Returns the setting or rule that decided the time of a removal, if one did.
+    /// An obstacle had lasted for `waited_ns`.
+    fn setting_of(&self, removal: &Removal, waited_ns: u64) -> Option<&'static str> {
+        // A fault can end a session before its timeout, or hold the controller back beyond it.
+        let mut faults = self.faults.iter().flat_map(|(_, occurrences)| occurrences);
+        let has_timed_out = removal.by == IsrAuthor::Controller("fence")
+            && faults
+                .all(|fault| fault.period.0 != removal.at_ns && fault.period.1 != removal.at_ns);
+
+        let ClusterSpec {
+            replication,
+            profile,
+            ..
+        } = self.spec;
+        let session = replication.session_timeout(profile);
+        let (setting, value) = match removal.cause {
+            IsrCause::LagMessages => return Some("replica.lag.max.messages"),
+            IsrCause::Rule => return Some("the custom ISR rule"),
+            IsrCause::LagTime => ("replica.lag.time.max.ms", replication.replica_lag_time_max),
+            _ if !has_timed_out => return None,
+            _ if profile.controller.has_zookeeper() => ("zookeeper.session.timeout.ms", session),
+            _ => ("broker.session.timeout.ms", session),
+        };
+
+        // A removal that took far longer than its timeout waited for something else, such as a controller.
+        (waited_ns.saturating_sub(self.threshold_ns) / 2 <= value.as_nanos()).then_some(setting)
+    }
+
     /// Returns whether a record waited clearly longer than the brokers' state explains.
     fn has_long_wait(&self, impact: &Impact) -> bool {
         impact.wait_ns > impact.explained_ns.saturating_add(self.threshold_ns)
@@ -139,6 +179,7 @@ impl PartitionFacts<'_> {
         for rule in RULES {
             rule(self, episode);
         }
+        episode.impact.sort_reasons();
     }
 
     /// Names the faults that can have kept records from a consumer.
@@ -148,6 +189,7 @@ impl PartitionFacts<'_> {
             scope.affects_partition(self.index, is_other)
         });
         impact.reasons.extend(faults);
+        impact.sort_reasons();
     }
 
     fn topic(&self) -> &str {
@@ -172,6 +214,18 @@ impl PartitionFacts<'_> {
 
     fn is_affected_by(&self, scope: &Scope) -> bool {
         scope.affects_partition(self.index, |node: &Node| self.is_unrelated(node))
+    }
+
+    /// Returns the other partitions of the topic that had an obstacle under `leader`, each with that phase.
+    fn blocked_neighbours(
+        &self,
+        leader: Option<i32>,
+    ) -> impl Iterator<Item = &(PartitionIndex, Outage)> {
+        let blocked = self.run.blocked.get(&(self.topic(), leader));
+        blocked
+            .into_iter()
+            .flatten()
+            .filter(|(index, _)| *index != self.index)
     }
 
     /// Returns the events that ended a wait in a producer during `time`, including its end.
@@ -212,15 +266,6 @@ fn faults_and_limits(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     if has_hidden_wait {
         limit = exhausted_limit(facts, impact, &episode.leaders);
 
-        // A broker handles the requests of a connection one by one.
-        let blocked = run.blocked.get(&(facts.topic(), episode.leaders[0]));
-        if blocked
-            .into_iter()
-            .flatten()
-            .any(|other| touches(&impact.time, (other.start, other.end)))
-        {
-            impact.add_reason(Reason::OtherPartition);
-        }
         if impact
             .errors
             .contains_key(ProduceError::MessageTooLarge.name())
@@ -285,6 +330,25 @@ fn can_delay(resource: &Resource, leaders: &[Option<i32>]) -> bool {
             leaders.contains(&Some(*id))
         }
         _ => false,
+    }
+}
+
+/// A broker handles the requests of a connection one by one, so a blocked partition delays the others of its leader.
+fn other_partition(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    if !facts.run.has_long_wait(impact) || episode.leaders.len() > 1 {
+        return;
+    }
+
+    let phases = facts.history.phases(&impact.time);
+    for phase in phases.iter().filter(|phase| phase.reason.is_none()) {
+        let neighbours = facts.blocked_neighbours(episode.leaders[0]);
+        let overlaps = neighbours.map(|(_, other)| phase.overlap_ns(other.from_ns, other.until_ns));
+        if let Some(ns) = overlaps.max()
+            && ns > facts.run.threshold_ns / 2
+        {
+            impact.add_wait(Reason::OtherPartition, ns);
+        }
     }
 }
 
@@ -401,10 +465,15 @@ fn missing_controller(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let impact = &mut episode.impact;
     for &((from, until), state) in &facts.run.quorum_outages {
         if impact.unavailable_ns > 0 && from < impact.time.end && impact.time.start < until {
-            impact.add_reason(match state {
+            let reason = match state {
                 QuorumState::NoMajority => Reason::NoMajority,
                 _ => Reason::ControllerLost,
-            });
+            };
+            let phases = facts.history.phases(&impact.time).iter();
+            impact.add_wait(
+                reason,
+                phases.map(|phase| phase.overlap_ns(from, until)).sum(),
+            );
         }
     }
 }
@@ -416,6 +485,199 @@ fn unclean_election(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     if elections.any(|&at| touches(&impact.time, (at, at))) {
         impact.add_reason(Reason::UncleanElection);
     }
+}
+
+/// An obstacle took the time of its phases. Any other wait that has no time yet gets that of the phases without an obstacle.
+fn time_of_each_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let phases = facts.history.phases(&impact.time);
+
+    for reason in impact
+        .reasons
+        .iter()
+        .filter(|reason| reason.role() == Role::Wait)
+    {
+        let obstacle = match reason {
+            Reason::Obstacle(obstacle) => Some(*obstacle),
+            _ => None,
+        };
+        let own = phases.iter().filter(|phase| phase.reason == obstacle);
+        impact
+            .reason_ns
+            .entry(reason.clone())
+            .or_insert(own.map(Outage::length_ns).sum());
+    }
+}
+
+/// The high watermark also waits for a follower outside the ISR that was caught up recently (KAFKA-4485).
+/// This gives that part of a wait its own reason.
+fn follower_outside_isr(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let phases = facts.history.phases(&impact.time);
+
+    for (slot, &id) in facts.brokers().iter().enumerate() {
+        let obstacle = Unavailability::WaitsForFollower(id);
+        let inside = Reason::Obstacle(obstacle);
+        let Some(inside_ns) = impact.reason_ns.get_mut(&inside) else {
+            continue;
+        };
+
+        // A leader always needs a moment to learn of a removal.
+        let waits = phases.iter().filter(|phase| phase.reason == Some(obstacle));
+        let outside_ns: u64 = waits
+            .map(|phase| facts.history.outside_isr_ns(slot, phase))
+            .sum();
+        if outside_ns <= facts.run.threshold_ns / 2 {
+            continue;
+        }
+
+        *inside_ns -= outside_ns;
+        if *inside_ns == 0 {
+            impact.reasons.retain(|reason| *reason != inside);
+        }
+        impact.add_wait(Reason::OutsideIsr(id), outside_ns);
+    }
+}
+
+/// Names the setting that ended the episode's longest outage, if one did.
+fn ending_setting(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let phases = facts.history.phases(&episode.impact.time);
+    let outages = phases.chunk_by(|one, next| one.until_ns == next.from_ns);
+    let times = outages.map(|phases| phases[0].from_ns..phases[phases.len() - 1].until_ns);
+    let Some(outage) = times.max_by_key(|time| time.end - time.start) else {
+        return;
+    };
+    if episode.impact.is_open {
+        return;
+    }
+
+    // Producers need time to find the leader and to send their backlog, which grows with the outage.
+    let recovery_ns = facts.run.threshold_ns.max((outage.end - outage.start) / 10);
+    let ending = outage.end.saturating_sub(recovery_ns).max(outage.start)..outage.end;
+
+    if let Some(setting) = ending_removal(facts, episode, &ending)
+        .or_else(|| ending_timeout(facts, &episode.impact, &outage, &ending))
+    {
+        episode
+            .impact
+            .reasons
+            .retain(|reason| *reason != Reason::Timeout(setting));
+        episode.impact.add_reason(Reason::EndedBy(setting));
+    }
+}
+
+/// Returns the setting that removed a broker from an ISR during `ending`, if the records had waited for that broker.
+fn ending_removal(
+    facts: &PartitionFacts<'_>,
+    episode: &Episode,
+    ending: &Range<u64>,
+) -> Option<&'static str> {
+    let reasons = &episode.impact.reasons;
+    let mut phases = Vec::from_iter(
+        facts
+            .history
+            .phases(&episode.impact.time)
+            .iter()
+            .map(|&phase| (facts.index, phase)),
+    );
+    if reasons.contains(&Reason::OtherPartition) {
+        phases.extend(facts.blocked_neighbours(episode.leaders[0]));
+    }
+    phases.retain(|(_, phase)| touches(ending, (phase.from_ns, phase.until_ns)));
+
+    // A removal cannot end these obstacles.
+    if phases.iter().any(|(_, phase)| {
+        matches!(
+            phase.reason,
+            Some(Unavailability::NoLeader | Unavailability::UnderMinIsr)
+        )
+    }) {
+        return None;
+    }
+
+    let was_awaited = |broker, phase: &Outage| match phase.reason {
+        Some(Unavailability::WaitsForFollower(id) | Unavailability::FollowerRetransmits(id)) => {
+            id == broker
+        }
+        _ => {
+            episode.leaders.contains(&Some(broker))
+                || reasons.contains(&Reason::SlowFollower(broker))
+        }
+    };
+    let removals = phases.iter().flat_map(|(index, phase)| {
+        facts.run.removals[*index].iter().filter(move |removal| {
+            touches(ending, (removal.at_ns, removal.at_ns)) && was_awaited(removal.broker, phase)
+        })
+    });
+    let last = removals.max_by_key(|removal| removal.at_ns)?;
+
+    let obstacles = phases.iter().filter(|(_, phase)| phase.reason.is_some());
+    let waited_ns = obstacles.map(|(_, phase)| phase.length_ns()).max();
+    facts.run.setting_of(last, waited_ns.unwrap_or(0))
+}
+
+/// Returns the producer's timeout that expired during `ending`, and for the first time since the last obstacle.
+/// A timeout that had expired before did not help then, so something else has ended the outage.
+fn ending_timeout(
+    facts: &PartitionFacts<'_>,
+    impact: &Impact,
+    outage: &Range<u64>,
+    ending: &Range<u64>,
+) -> Option<&'static str> {
+    let last = facts.history.phases(outage).last()?;
+    let timeouts = facts
+        .wait_ends(last.from_ns..outage.end)
+        .filter_map(|(at, end)| match end {
+            WaitEnd::Timeout(setting) => Some((at, setting)),
+            WaitEnd::SlowConnect => None,
+        });
+
+    let (at, setting) = timeouts.unique_by(|&(_, setting)| setting).last()?;
+    (at >= ending.start && impact.reasons.contains(&Reason::Timeout(setting))).then_some(setting)
+}
+
+/// Names the producers that waited at least half as long as the worst one, if the partition has others.
+fn some_producers(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    if impact.wait_ns == 0 {
+        return;
+    }
+
+    let mut names = Vec::new();
+    let mut has_others = false;
+    for (producer, found) in izip!(
+        &facts.run.spec.producers,
+        &facts.run.summary.history.producers
+    ) {
+        let timelines = &found.waits.by_partition;
+        let position = timelines.binary_search_by_key(&facts.index, |(index, _)| *index);
+        let outages = position.map_or(&[][..], |position| timelines[position].1.listed());
+        let has_waited = outages.iter().any(|outage| {
+            impact.time.contains(&outage.from.as_nanos())
+                && outage.wait_max.as_nanos() >= impact.wait_ns / 2
+        });
+
+        if has_waited {
+            names.push(match &producer.host.rack {
+                Some(rack) => format!("{} in rack {rack}", producer.name),
+                None => producer.name.clone(),
+            });
+        } else {
+            has_others |= found.waits.is_measured && found.partitions.contains(&facts.index.0);
+        }
+    }
+    if names.is_empty() || !has_others {
+        return;
+    }
+
+    let noun = if names.len() == 1 {
+        "producer"
+    } else {
+        "producers"
+    };
+    let more = (names.len() > NAMES_MAX).then(|| counted(names.len() - NAMES_MAX, "other"));
+    let names = listed(names.into_iter().take(NAMES_MAX).chain(more));
+    impact.add_reason(Reason::Only(format!("{noun} {names}")));
 }
 
 /// Returns the topics with records that no follower can fetch; none if a size limit may have kept those out of the logs.

@@ -88,7 +88,7 @@ struct IncidentRow {
     unavailable_max_ms: Millis,
     /// The longest wait of a record; 0 if none waited for more than a second.
     produce_wait_max_ms: Millis,
-    /// Why records waited. After `event limit reached`, later events may be missing.
+    /// Why records waited: the faults, the reasons from the longest to the shortest, the settings that ended an outage, and the producers if only some waited that long. After `event limit reached`, later events may be missing.
     reasons: String,
     /// Failed attempts to send a batch to these partitions.
     produce_errors: u64,

@@ -218,41 +218,29 @@ pub struct Unavailable {
 }
 
 /// Why a partition cannot be written with acks=all.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema, strum::Display,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Unavailability {
     /// The controller found no replica that may lead.
-    #[strum(to_string = "no leader")]
     NoLeader,
     /// The leader's process has stopped, or has not finished starting.
-    #[strum(to_string = "leader stopped")]
     LeaderStopped,
     /// The leader's process is frozen.
-    #[strum(to_string = "leader paused")]
     LeaderPaused,
     /// No producer reaches the leader's broker over the network.
-    #[strum(to_string = "leader cut off")]
     LeaderCutOff,
     /// The new leader has not received its election yet.
-    #[strum(to_string = "new leader not ready")]
     LeaderNotReady,
     /// The leader takes longer than `outage.threshold` to handle a produce request.
-    #[strum(to_string = "leader slow")]
     LeaderSlow,
     /// Fewer in-sync replicas than `min.insync.replicas`.
-    #[strum(to_string = "ISR below min.insync.replicas")]
     UnderMinIsr,
     /// A cut between the leader and all producers has ended, but TCP has not retransmitted yet.
-    #[strum(to_string = "producers wait for TCP")]
     ProducersRetransmit,
     /// The same for the follower with this `broker.id`, for which the high watermark waits.
-    #[strum(to_string = "follower {0} waits for TCP")]
     FollowerRetransmits(i32),
     /// The high watermark waits for the follower with this `broker.id`, which is stopped, paused,
     /// cut off from the leader, or copying the log that it has just lost.
-    #[strum(to_string = "waits for follower {0}")]
     WaitsForFollower(i32),
 }
 

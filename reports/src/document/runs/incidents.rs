@@ -11,7 +11,7 @@ use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::narrator::explain_timeout;
-use crate::run_log::{Details, Episode, Impact, Incident, Reason};
+use crate::run_log::{Details, Episode, Impact, Incident, Reason, Role, RunDetails};
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -38,8 +38,8 @@ pub(crate) fn answer(details: &Details) -> Option<String> {
     if details.runs.len() > 1 {
         text += &format!(" under {}", run.spec.profile.name());
     }
-    let (faults, others): (Vec<_>, Vec<_>) = (episode.impact.reasons.iter().cloned())
-        .partition(|it| matches!(it, Reason::DuringFault(_) | Reason::AfterFault(_)));
+    let (faults, others): (Vec<_>, Vec<_>) =
+        (episode.impact.reasons.iter().cloned()).partition(|reason| reason.role() == Role::Fault);
     match &faults[..] {
         [] => {}
         [only] => text += &format!(", {only}"),
@@ -83,7 +83,7 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
             .collect()
     });
     blocks.extend(details.notes(|run| {
-        let mut clauses = broker_events(&run.incidents);
+        let mut clauses = broker_events(run);
         if clauses.len() > BROKERS_MAX {
             clauses.clear();
         }
@@ -125,12 +125,28 @@ pub(crate) fn blocks(details: &Details) -> Vec<Block> {
 }
 
 /// Returns a line for each broker in each incident: `broker 1 stopped at 20.000 s, fenced at 29.512 s`.
-fn broker_events(incidents: &[Incident]) -> Vec<String> {
-    let by_broker = incidents.iter().flat_map(|incident| {
-        grouped(incident.events.iter().map(|it| {
-            let verb = it.kind.name().replace('-', " ");
-            let at = human::moment(ms(it.at_ns));
-            (it.broker, format!("{verb} at {at}"))
+fn broker_events(run: &RunDetails) -> Vec<String> {
+    let all = run
+        .log
+        .broker_events()
+        .into_iter()
+        .into_group_map_by(|event| (event.broker, event.kind.name()));
+    let by_broker = run.incidents.iter().flat_map(|incident| {
+        let end_ns = Impact::of(&incident.episodes).time.end;
+        grouped(incident.events.iter().map(|event| {
+            let verb = event.kind.name().replace('-', " ");
+            let at = human::moment(ms(event.at_ns));
+
+            // An incident has only the first event of each kind.
+            let same = all[&(event.broker, event.kind.name())].iter();
+            let times = same
+                .filter(|other| (event.at_ns..=end_ns).contains(&other.at_ns))
+                .count();
+            let text = match times {
+                0 | 1 => format!("{verb} at {at}"),
+                _ => format!("{verb} {times} times from {at} on"),
+            };
+            (event.broker, text)
         }))
     });
     by_broker
@@ -183,12 +199,21 @@ fn row(episodes: &[&Episode]) -> [Cell; 8] {
         }
     };
     let seconds = [impact.time.start, impact.time.end].map(|ns| human::trimmed(ns as f64 / 1e9, 1));
+
+    let mut time = if impact.is_open {
+        format!("from {} s, not ended", seconds[0])
+    } else {
+        format!("{} s", seconds.iter().dedup().join("–"))
+    };
+    let by_partition = episodes.iter().counts_by(|episode| &episode.partition);
+    match by_partition.into_values().minmax().into_option() {
+        None | Some((_, 1)) => {}
+        Some((fewest, most)) if fewest == most => time += &format!(", {most} times"),
+        Some((_, most)) => time += &format!(", up to {most} times"),
+    }
+
     [
-        if impact.is_open {
-            format!("from {} s, not ended", seconds[0]).into()
-        } else {
-            format!("{} s", seconds.iter().dedup().join("–")).into()
-        },
+        time.into(),
         partitions(episodes.iter().map(|episode| &episode.partition)).into(),
         leaders(episodes).into(),
         number(impact.lost.values().sum::<u64>() as f64, human::count),

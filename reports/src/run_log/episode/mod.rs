@@ -2,13 +2,14 @@
 
 mod reason;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::BrokerChangeKind;
-pub(crate) use reason::Reason;
 pub use reason::describe_outage;
+pub(crate) use reason::{Reason, Role};
 
 use super::partition::PartitionHistory;
 
@@ -41,8 +42,10 @@ pub(crate) struct Impact {
     pub(super) explained_ns: u64,
     /// The longest wait of a record; 0 if none was delayed.
     pub wait_ns: u64,
-    /// The reasons for the unavailability and the waits, in the order in which they began.
+    /// The reasons for the unavailability and the waits, in the order of [`Impact::sort_reasons`].
     pub reasons: Vec<Reason>,
+    /// The time that records waited for each reason. Of several episodes, the longest time counts.
+    pub(super) reason_ns: BTreeMap<Reason, u64>,
     /// Failed attempts to send a batch, by Kafka's name for the error.
     pub errors: BTreeMap<&'static str, u64>,
     /// The number of lost acknowledged records, by the name of the cause.
@@ -67,6 +70,10 @@ impl Impact {
         for reason in &other.reasons {
             self.add_reason(reason.clone());
         }
+        for (reason, &ns) in &other.reason_ns {
+            let longest = self.reason_ns.entry(reason.clone()).or_default();
+            *longest = ns.max(*longest);
+        }
         for (name, count) in &other.errors {
             *self.errors.entry(name).or_default() += count;
         }
@@ -83,11 +90,36 @@ impl Impact {
         }
     }
 
+    /// Adds a reason, and `ns` to the time that records waited for it.
+    pub(super) fn add_wait(&mut self, reason: Reason, ns: u64) {
+        self.add_reason(reason.clone());
+        *self.reason_ns.entry(reason).or_default() += ns;
+    }
+
+    /// Sorts the reasons by their [`Role`], and then puts the longest wait first.
+    pub(super) fn sort_reasons(&mut self) {
+        self.reasons
+            .sort_by_key(|reason| (reason.role(), Reverse(self.reason_ns.get(reason))));
+    }
+
     /// Combines the impacts of episodes.
     pub(crate) fn of<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Impact {
-        let mut impacts = episodes.into_iter().map(|episode| &episode.impact);
-        let mut sum = impacts.next().cloned().unwrap_or_default();
-        impacts.for_each(|impact| sum.add(impact));
+        let impacts = Vec::from_iter(episodes.into_iter().map(|episode| &episode.impact));
+        let mut sum = impacts.first().copied().cloned().unwrap_or_default();
+        for impact in impacts.iter().skip(1) {
+            sum.add(impact);
+        }
+
+        // "Only" is false if other producers waited in another episode.
+        let outages = impacts.iter().filter(|impact| impact.unavailable_ns > 0);
+        sum.reasons.retain(|reason| {
+            reason.role() != Role::Clients
+                || outages
+                    .clone()
+                    .all(|impact| impact.reasons.contains(reason))
+        });
+
+        sum.sort_reasons();
         sum
     }
 }

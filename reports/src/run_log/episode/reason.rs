@@ -7,7 +7,7 @@ use isrlab_sim::event::{BrokerChangeKind, Unavailability};
 use super::BrokerEvent;
 
 /// Why clients were affected.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reason {
     Obstacle(Unavailability),
     DuringFault(String),
@@ -30,9 +30,40 @@ pub(crate) enum Reason {
     SlowConnect,
     ConsumerWaits,
     Unknown,
+    /// The high watermark waited for the follower with this id, although it was not in the ISR.
+    OutsideIsr(i32),
+    /// The setting or rule that ended the longest outage.
+    EndedBy(&'static str),
+    /// The producers that waited much longer than the others, such as `producer app in rack a`.
+    Only(String),
+}
+
+/// The place of a reason in an explanation, from first to last.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    /// It names a fault of the scenario.
+    Fault,
+    /// Clients waited for it.
+    Wait,
+    /// It happened at one moment, or is a remark.
+    Incidental,
+    /// It ended the outage.
+    End,
+    /// It says who waited.
+    Clients,
 }
 
 impl Reason {
+    pub(crate) fn role(&self) -> Role {
+        match self {
+            Self::DuringFault(_) | Self::AfterFault(_) => Role::Fault,
+            Self::Timeout(_) | Self::UncleanElection | Self::EventLimit => Role::Incidental,
+            Self::EndedBy(_) => Role::End,
+            Self::Only(_) => Role::Clients,
+            _ => Role::Wait,
+        }
+    }
+
     /// Returns the label for tables, and a clause in the past tense.
     fn wordings(&self) -> [String; 2] {
         let texts: [&str; 2] = match self {
@@ -78,7 +109,7 @@ impl Reason {
             ],
             Self::Timeout(setting) => [
                 &format!("{setting} expired"),
-                &format!("the producer waited until {setting} expired"),
+                &format!("the producer's {setting} expired meanwhile"),
             ],
             Self::ControllerLost => [
                 "active controller lost",
@@ -110,6 +141,18 @@ impl Reason {
                 "the producer waited for a connection",
             ],
             Self::ConsumerWaits => ["a consumer got no records", "a consumer got no records"],
+            Self::OutsideIsr(id) => [
+                &format!("waits for follower {id} outside the ISR"),
+                &format!("the leader waited for a follower outside the ISR, on broker {id}"),
+            ],
+            Self::EndedBy(setting) => [
+                &format!("ended by {setting}"),
+                &format!("the outage was ended by {setting}"),
+            ],
+            Self::Only(producers) => [
+                &format!("only {producers}"),
+                &format!("only {producers} waited that long"),
+            ],
             Self::Unknown => ["reason unknown", "not all reasons are known"],
         };
         texts.map(str::to_owned)
@@ -118,7 +161,9 @@ impl Reason {
     /// Returns the id of the follower that the leader waited for.
     pub(crate) fn follower(&self) -> Option<i32> {
         match self {
-            Self::Obstacle(Unavailability::WaitsForFollower(id)) => Some(*id),
+            Self::Obstacle(Unavailability::WaitsForFollower(id)) | Self::OutsideIsr(id) => {
+                Some(*id)
+            }
             _ => None,
         }
     }

@@ -1,0 +1,172 @@
+//! The reasons for outages and violations, in the terminal, `incidents.csv` and the playground.
+
+use isrlab_runner::Control;
+use serde_json::{Value, json};
+
+use crate::common::*;
+
+/// Returns a folder with the files of `scenarios/tests/new-users`.
+fn lab() -> Lab {
+    let lab = Lab::new();
+    for path in files(&root().join("scenarios/tests/new-users")) {
+        lab.write(
+            path.file_name().unwrap().to_str().unwrap(),
+            std::fs::read(&path).unwrap(),
+        );
+    }
+    lab
+}
+
+/// Replays with the short timeouts of the guide. Returns the unwrapped output, and the first incident's reasons.
+fn replay_fast(args: &str, code: i32) -> (String, String) {
+    let lab = lab();
+    let got = lab
+        .run_line(&format!(
+            "isrlab replay {args} --properties fast.properties --out o"
+        ))
+        .code(code);
+    (
+        unwrapped(&got.out),
+        lab.rows("o/incidents.csv")[0]["reasons"].clone(),
+    )
+}
+
+/// Returns the steps that the playground lists for a scenario.
+fn steps(text: &str) -> Vec<Value> {
+    let request = json!({ "type": "run", "text": text, "name": "mine", "profiles": [] });
+    let response = isrlab_playground::respond(&request.to_string(), 1, Control::default());
+    let run: Value = serde_json::from_str(&response).unwrap();
+    run["playbacks"][0]["events"].as_array().unwrap().clone()
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in {text}");
+}
+
+#[test]
+fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
+    let (out, reasons) = replay_fast("clients.toml", 1);
+    assert_has(
+        &out,
+        "during fault zone. The producer waited for a connection. The leader",
+    );
+    assert_has(&out, "Only producer pa in rack a waited that long.");
+    assert!(!reasons.contains("ended by"), "{reasons}");
+
+    let (_, reasons) = replay_fast("clients-bc.toml", 0);
+    assert_has(&reasons, "ended by broker.session.timeout.ms");
+    assert!(!reasons.contains("only"), "{reasons}");
+}
+
+#[test]
+fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
+    let (out, reasons) = replay_fast("two-zones.toml", 1);
+    assert_has(
+        &out,
+        "on broker 4. Another partition of its leader was blocked.",
+    );
+    assert_has(&out, "The outage was ended by replica.lag.time.max.ms.");
+    assert_eq!(reasons.matches("ended by").count(), 1, "{reasons}");
+
+    replay_fast("two-zones.toml --set replica.lag.time.max.ms=5s", 0);
+
+    let (_, reasons) = replay_fast("two-zones.toml --set fault.zone.for=5s", 0);
+    assert!(!reasons.contains("ended by"), "{reasons}");
+}
+
+#[test]
+fn repeated_waits_for_a_follower_outside_the_isr_are_counted() {
+    let lab = lab();
+    let got = lab
+        .run_line("isrlab replay gray.toml --rule hyst.toml -v --out o")
+        .code(1);
+    let out = unwrapped(&got.out);
+    assert_has(
+        &out,
+        "The leader waited for a follower outside the ISR, on broker 3",
+    );
+    assert_has(&out, "12.1–124.6 s, 10 times");
+    assert_has(&out, "broker 3 paused 10 times from 12.050 s on");
+
+    let rows = lab.rows("o/incidents.csv");
+    assert_eq!(rows[0]["reasons"], "waits for follower 3");
+    assert_eq!(
+        rows[1]["reasons"],
+        "waits for follower 3 outside the ISR;waits for follower 3"
+    );
+}
+
+#[test]
+fn a_custom_rule_is_the_likely_cause_of_an_unexplained_violation() {
+    let lab = lab();
+    let got = lab
+        .run_line("isrlab replay gray.toml --rule hyst.toml --out o")
+        .code(1);
+    let out = unwrapped(&got.out);
+    assert_has(&out, "(cause: probably the rule hyst)");
+    assert_has(&out, "fetches all new records at least every 15");
+    assert!(
+        !out.contains("unknown") && !out.contains("new bug"),
+        "{out}"
+    );
+    assert_has(&lab.read("o/checks.csv"), ",unknown,");
+}
+
+#[test]
+fn the_step_of_an_outage_without_an_obstacle_names_its_fault() {
+    let steps = steps(&crate::cases::lab().read("repeated-stalls.toml"));
+    let outage = steps
+        .iter()
+        .find(|step| step["summary"].to_string().contains("records are late"));
+    assert_has(&outage.unwrap()["causes"].to_string(), r#"\"slow\""#);
+}
+
+#[test]
+fn the_step_of_each_election_has_the_time_and_the_old_leader_of_its_event() {
+    let lab = lab();
+    lab.run_line("isrlab replay prod.toml --out o").code(1);
+    let steps = steps(&lab.read("prod.toml"));
+
+    let mut elections = lab.rows("o/events.csv");
+    elections.retain(|row| row["event"] == "election");
+    assert_eq!(elections.len(), 8);
+
+    for row in elections {
+        let name = format!("orders-{}", row["partition"]);
+        let step = steps
+            .iter()
+            .find(|step| {
+                let text = step["summary"].as_str().unwrap();
+                text.contains("is elected")
+                    && text
+                        .split([' ', ',', '(', ')', ':'])
+                        .any(|word| word == name)
+            })
+            .expect(&name);
+
+        let time_ms: f64 = row["time_ms"].parse().unwrap();
+        assert!(
+            (step["at"].as_f64().unwrap() - time_ms).abs() < 1e-3,
+            "{name}: {step}"
+        );
+        assert_has(
+            &step["causes"].to_string(),
+            &format!("fenced broker {}", row["old_leader"]),
+        );
+    }
+
+    // Followers rejoin one by one, so their merged step gives the last time too.
+    assert_has(&json!(steps).to_string(), ": the last at ");
+}
+
+#[test]
+fn no_setting_ends_an_outage_that_waited_for_the_controller() {
+    let lab = crate::cases::lab();
+    lab.run_line("isrlab replay controller-down.toml --out o")
+        .code(0);
+    assert_eq!(
+        lab.rows("o/incidents.csv")[0]["reasons"],
+        "waits for follower 3"
+    );
+}
