@@ -2,7 +2,6 @@
 
 use isrlab_runner::stats::Interval;
 use isrlab_runner::{Check, CheckKind, Policy, Statistic, Status, Violation};
-use isrlab_sim::event::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::formula::{Formula, MirrorFormula};
@@ -163,6 +162,7 @@ pub(crate) fn evidence(check: &Check) -> String {
         partitions,
         records,
         invariant,
+        ..
     }) = check.violation.as_deref()
     else {
         return check.evidence.clone();
@@ -184,11 +184,9 @@ pub(crate) fn evidence(check: &Check) -> String {
     } else {
         human::counted(*records, "record") + " "
     };
-    let cause = match check.cause {
-        None => String::new(),
-        Some(Cause::Unknown) => "; cause unknown".to_owned(),
-        Some(cause) => format!("; cause: {}", cause.name()),
-    };
+    let cause = check
+        .cause_label()
+        .map_or(String::new(), |label| format!("; cause: {label}"));
     let allowed = allowed_by
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));

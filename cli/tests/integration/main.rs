@@ -47,6 +47,7 @@ mod producers;
 mod progress;
 mod public_files;
 mod readme;
+mod reasons;
 mod report;
 mod reproduce;
 mod require_and_allow;
