@@ -18,7 +18,7 @@ use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::Arrivals;
 use crate::source::position;
-use crate::suggest::excerpt;
+use crate::suggest::{excerpt, nearest};
 
 const BYTES_MAX: u64 = 512 * 1024 * 1024;
 const ROWS_MAX: usize = 10_000_000;
@@ -290,7 +290,8 @@ impl Columns {
         let mut ignored = Vec::new();
         for (index, name) in header.iter().enumerate() {
             // Spreadsheets write a byte order mark.
-            let is_duplicate = match name.trim_start_matches('\u{FEFF}') {
+            let name = name.trim_start_matches('\u{FEFF}').to_lowercase();
+            let is_duplicate = match name.as_str() {
                 name @ ("time_ns" | "time_us" | "time_ms" | "time_s") => {
                     time.replace((index, name.replace("time_", ""))).is_some()
                 }
@@ -305,6 +306,17 @@ impl Columns {
             }
         }
         let (time, unit) = time.ok_or(error("has no column with a time"))?;
+
+        let resembles_records =
+            |index: &&usize| nearest(&header[**index], ["records"].into_iter()).is_some();
+        if records.is_none()
+            && let Some(index) = ignored.iter().find(resembles_records)
+        {
+            let number = index + 1;
+            return Err(error(&format!(
+                "has an unknown name in column {number}; did you mean \"records\"?"
+            )));
+        }
         Ok(Columns {
             time,
             unit,

@@ -10,6 +10,7 @@ use super::merge::{push, shift};
 use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
+use crate::layer::LayerKind;
 use crate::properties::CLIENTS;
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
@@ -33,8 +34,10 @@ fn replaced_keys(key: &str) -> &'static [&'static str] {
 }
 
 /// Replaces or adds a value in each table that `key` names. It is checked later with the rest.
-/// Returns notes about values in
-/// the file that the override removes. `start` is the offset of its layer.
+/// `start` is the offset of the override's layer.
+///
+/// Returns notes about the values that it removes from the file, and about the clients that it skips.
+/// A key for all clients skips those that an earlier override names, and fails if that leaves none.
 pub(super) fn apply<'a>(
     root: &mut DeTable<'a>,
     key: &'a str,
@@ -46,8 +49,29 @@ pub(super) fn apply<'a>(
     let offset = key_span.end + 1 + value.len() - value.trim_start().len();
     add_broker_table(root, key, &key_span);
 
-    let mut notes = Vec::new();
-    for path in full_paths(root, key) {
+    let has_own_override = |path: &String| {
+        path != key
+            && sources.iter().any(|(layer_start, layer)| {
+                layer_start < start
+                    && layer.kind != LayerKind::Property
+                    && layer.key() == Some(path.as_str())
+            })
+    };
+    let (skipped, paths): (Vec<_>, Vec<_>) = full_paths(root, key)
+        .into_iter()
+        .partition(has_own_override);
+    if paths.is_empty() {
+        let message = "changes nothing, because each client has an override with its name";
+        return Err(Problem::new(key_span.into(), excerpt(key), message)
+            .accepted("either this key, or the keys with names"));
+    }
+
+    let mut notes = Vec::from_iter(
+        skipped
+            .iter()
+            .map(|path| format!("{path} takes precedence over {key}")),
+    );
+    for path in paths {
         let target = find_target(root, &path, &key_span).map_err(|help| {
             Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
                 .accepted(ACCEPTED)

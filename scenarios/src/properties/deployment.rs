@@ -9,7 +9,7 @@ use super::release::{is_broker_image, profile_of, split_image};
 use super::{BROKERS, UnusedSetting, VERSION};
 
 /// The paths below a YAML mapping that a [`Component`] stores.
-pub(super) const KEYS: [&str; 16] = [
+pub(super) const KEYS: [&str; 20] = [
     "broker.replicaCount",
     "brokers",
     "clusterImage",
@@ -17,18 +17,26 @@ pub(super) const KEYS: [&str; 16] = [
     "controller.replicaCount",
     "image",
     "image.application",
+    "image.name",
     "image.repository",
     "image.tag",
+    "image.version",
     "imageTag",
     "kafkaVersion",
+    "kafka_version",
     "kind",
+    "metadataVersion",
     "replicaCount",
     "replicas",
     "spec.replicas",
     "version",
 ];
 
+/// The environment variable with the version of Kafka.
+pub(super) const VERSION_VARIABLE: &str = "KAFKA_VERSION";
+
 /// A text in a file. It may be a secret.
+#[derive(Clone)]
 pub(super) struct Value {
     pub text: String,
     pub file: String,
@@ -41,11 +49,33 @@ impl Value {
     }
 }
 
+/// A version as a file states it.
+struct Version<'a> {
+    source: &'a Value,
+    /// The image whose numbering the tag follows; `None` for a bare version.
+    repository: Option<&'a str>,
+    tag: &'a str,
+}
+
+impl<'a> Version<'a> {
+    fn bare(source: &'a Value) -> Self {
+        Version {
+            source,
+            repository: None,
+            tag: &source.text,
+        }
+    }
+}
+
 /// A mapping that may describe brokers: a service, a container, a chart or a resource.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Component {
-    /// By the paths in [`KEYS`].
+    /// By the paths in [`KEYS`], or by [`VERSION_VARIABLE`].
     pub values: BTreeMap<&'static str, Value>,
+    /// Its `node.id` or `broker.id`.
+    pub node_id: Option<String>,
+    /// The tag of its image comes from [`VERSION_VARIABLE`], so it is a version of Kafka for any image.
+    pub has_kafka_tag: bool,
     /// Its own key is a broker's name, such as `kafka`.
     pub is_named_kafka: bool,
     /// It is where a Helm chart of Kafka would have its values.
@@ -92,28 +122,51 @@ impl Component {
         self.is_named_kafka || self.is_chart && (self.has_settings || has_nodes || has_image)
     }
 
-    /// Returns the value that names its version, with the repository (or an empty text) and the tag.
-    fn version(&self) -> Option<(&Value, &str, &str)> {
-        let own = self.first(&["version"]).filter(|_| self.is_named_kafka);
-        if let Some(version) = own.or(self.first(&["kafkaVersion"])) {
-            return Some((version, "", &version.text));
-        }
-
-        let tag = self.first(&["image.tag", "imageTag"]);
-        let Some(image) = self.first(&[
+    fn image(&self) -> Option<&Value> {
+        self.first(&[
             "image",
             "image.repository",
+            "image.name",
             "image.application",
             "clusterImage",
-        ]) else {
-            let tag = tag.filter(|_| self.is_kafka_chart())?;
-            return Some((tag, "", &tag.text));
+        ])
+    }
+
+    /// Returns the versions that its keys and its environment name.
+    fn versions(&self) -> impl Iterator<Item = Version<'_>> {
+        let declared = self.declared_version();
+        // In a client, the variable selects a protocol.
+        let runs_kafka = declared.is_some() || self.has_settings || self.is_named_kafka;
+        let variable = self.first(&[VERSION_VARIABLE]).filter(|_| runs_kafka);
+        declared.into_iter().chain(variable.map(Version::bare))
+    }
+
+    fn declared_version(&self) -> Option<Version<'_>> {
+        let own = self.first(&["version"]).filter(|_| self.is_kafka_chart());
+        let explicit = own
+            .filter(|_| self.is_named_kafka)
+            .or(self.first(&["kafkaVersion", "kafka_version"]));
+        if let Some(source) = explicit {
+            return Some(Version::bare(source));
+        }
+
+        // A `version` at the top may be that of the chart, so any tag takes precedence.
+        let tag = self.first(&["image.tag", "image.version", "imageTag"]);
+        let Some(image) = self.image() else {
+            return tag
+                .filter(|_| self.is_kafka_chart())
+                .or(own)
+                .map(Version::bare);
         };
         let (repository, own_tag) = split_image(&image.text);
-        let version = tag.map_or((image, repository, own_tag), |tag| {
-            (tag, repository, &tag.text)
-        });
-        (is_broker_image(repository) || self.has_settings).then_some(version)
+        let tag = tag.or(own.filter(|_| own_tag == "latest"));
+
+        let is_known = is_broker_image(repository);
+        (is_known || self.has_settings).then_some(Version {
+            source: tag.unwrap_or(image),
+            repository: (is_known || !self.has_kafka_tag).then_some(repository),
+            tag: tag.map_or(own_tag, |tag| &tag.text),
+        })
     }
 
     fn is_pool(&self) -> bool {
@@ -143,6 +196,8 @@ impl Component {
 pub(crate) struct Deployment {
     /// `None` for a version that cannot be read or has no profile.
     versions: Vec<(Option<Profile>, String)>,
+    /// The versions of the protocol or the metadata. They limit the features of newer brokers.
+    feature_levels: Vec<(Profile, String)>,
     brokers: Option<(usize, String)>,
     /// The files that state any of this.
     pub(super) files: BTreeSet<String>,
@@ -154,21 +209,33 @@ impl Deployment {
         self.add_brokers(components);
     }
 
+    /// Records a version of the protocol or the metadata, such as `3.9-IV0`, if it has a profile.
+    pub(super) fn add_feature_level(&mut self, version: &str, place: &str) {
+        self.feature_levels
+            .extend(profile_of(None, version).map(|profile| (profile, place.to_owned())));
+    }
+
     fn add_versions(&mut self, components: &[Component]) {
         // A container that only runs Kafka's tools has a broker's image too, but no settings.
         let is_broker =
             |component: &Component| component.has_settings || component.is_kafka_chart();
         let has_broker = components
             .iter()
-            .any(|component| is_broker(component) && component.version().is_some());
+            .any(|component| is_broker(component) && component.versions().next().is_some());
         for component in components {
-            if let Some((value, repository, tag)) = component.version()
-                && (is_broker(component) || !has_broker)
-            {
+            if let Some(level) = component.first(&["metadataVersion"]) {
+                self.files.insert(level.file.clone());
+                self.add_feature_level(&level.text, &level.place());
+            }
+            if has_broker && !is_broker(component) {
+                continue;
+            }
+
+            for version in component.versions() {
                 self.files.extend(component.files.clone());
-                if tag != "latest" {
-                    self.versions
-                        .push((profile_of(repository, tag), value.place()));
+                if version.tag != "latest" {
+                    let profile = profile_of(version.repository, version.tag);
+                    self.versions.push((profile, version.source.place()));
                 }
             }
         }
@@ -228,12 +295,18 @@ impl Deployment {
         simulated: &[Profile],
         has_zookeeper: Option<bool>,
     ) -> Vec<UnusedSetting> {
+        // The kind of controller has its own report.
+        let is_simulated = |profile: &Profile| {
+            simulated
+                .iter()
+                .any(|other| other.base_name().trim_end_matches("-zk") == profile.name())
+        };
+
         let mut unused = Vec::new();
         for (profile, place) in &self.versions {
             let reason = match profile {
                 None => "it is not a version of Kafka that isrlab knows; choose a --profile, and add --allow version".to_owned(),
-                // The kind of controller has its own report.
-                Some(profile) if simulated.iter().any(|other| other.base_name().trim_end_matches("-zk") == profile.name()) => continue,
+                Some(profile) if is_simulated(profile) => continue,
                 Some(profile) => format!(
                     "the file names another version than {}; use --profile {}",
                     simulated.iter().map(Profile::base_name).unique().join(" or "),
@@ -241,6 +314,16 @@ impl Deployment {
                 ),
             };
             unused.push(UnusedSetting::new(VERSION, place, &reason));
+        }
+
+        for (profile, place) in &self.feature_levels {
+            if !is_simulated(profile) {
+                let name = with_controller(profile, has_zookeeper).name().to_owned();
+                let reason = format!(
+                    "the file limits the brokers to the features of another version; try --profile {name}"
+                );
+                unused.push(UnusedSetting::new(VERSION, place, &reason));
+            }
         }
         unused
             .into_iter()

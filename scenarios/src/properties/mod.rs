@@ -460,6 +460,7 @@ impl Properties {
                 .push(UnusedSetting::new(ENV_FILE, file, ENV_FILE_HELP));
         }
         let mut used = self.add_topics(&found.topics, file, scenario)?;
+        used += usize::from(found.changes_earlier_file);
         for pool in &found.pools {
             self.controllers.add_pool(pool, file);
             used += 1;
@@ -497,6 +498,9 @@ impl Properties {
             if !is_known(&entry.name) {
                 self.add_unknown(&entry.name, &place);
                 continue;
+            }
+            if entry.name == "inter.broker.protocol.version" {
+                self.deployment.add_feature_level(&entry.value, &place);
             }
             if self.skip_on_broker(entry, &last, &place) {
                 used += 1;
@@ -866,6 +870,15 @@ fn setting_name(name: &str) -> String {
         endings.find(|ending| is_setting(ending) && !is_settings_key(ending))
     });
     of_listener.unwrap_or(&name).to_owned()
+}
+
+/// Returns the first `node.id` or `broker.id`, in any spelling.
+fn node_id<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Option<String> {
+    entries
+        .into_iter()
+        .filter(|entry| !entry.value.is_empty())
+        .find(|entry| matches!(setting_name(&entry.name).as_str(), "node.id" | "broker.id"))
+        .map(|entry| entry.value.clone())
 }
 
 /// Whether `[settings]` has a key of this name.

@@ -38,13 +38,13 @@ pub(super) fn is_broker_image(repository: &str) -> bool {
 }
 
 /// Returns the profile for a tag or a bare version; `None` if it names no version that has one.
-/// `repository` is empty if it is unknown.
-pub(super) fn profile_of(repository: &str, tag: &str) -> Option<Profile> {
+/// `repository` is `None` for a bare version.
+pub(super) fn profile_of(repository: Option<&str>, tag: &str) -> Option<Profile> {
     // Strimzi's tags are like `0.45.0-kafka-3.9.0`. Debezium's have only its own version.
     let version = match tag.split_once("kafka-") {
         Some((_, version)) => version,
-        None if repository.contains("debezium/") => return None,
-        None if !repository.is_empty() && !is_broker_image(repository) => return None,
+        None if repository.is_some_and(|name| name.contains("debezium/")) => return None,
+        None if !repository.is_none_or(is_broker_image) => return None,
         None => SCALA_PREFIXES
             .iter()
             .find_map(|scala| tag.strip_prefix(scala))
@@ -57,7 +57,9 @@ pub(super) fn profile_of(repository: &str, tag: &str) -> Option<Profile> {
         .collect();
 
     let major = *numbers.first()?;
-    if CONFLUENT_IMAGES.contains(&image_name(repository)) || repository.is_empty() && major >= 5 {
+    if repository.map_or(major >= 5, |name| {
+        CONFLUENT_IMAGES.contains(&image_name(name))
+    }) {
         numbers = confluent_to_kafka(major, *numbers.get(1)?)?
             .into_iter()
             .chain(numbers.get(2).copied())

@@ -8,11 +8,11 @@ use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use super::deployment::{self, Component};
+use super::deployment::{self, Component, VERSION_VARIABLE};
 use super::java::{self, Entry, QUOTES};
 use super::mirror::{Reader, TASKS_MAX};
 use super::release::is_broker_image;
-use super::{is_only_for_brokers, setting_name};
+use super::{is_only_for_brokers, node_id, setting_name};
 use crate::kafka::is_setting;
 
 const DEPTH_MAX: usize = 64;
@@ -64,6 +64,10 @@ pub(super) struct Found {
     pub components: Vec<(PathId, Component)>,
     /// The texts and lists that replace all settings at their path in an earlier file.
     pub replaced_whole: BTreeSet<PathId>,
+    /// The names whose value is `null`, each with the path of its mapping.
+    pub nulls: BTreeSet<(PathId, String)>,
+    /// Whether it replaces or removes a setting of an earlier file.
+    pub changes_earlier_file: bool,
     file: String,
     pub pools: Vec<Pool>,
 }
@@ -80,6 +84,7 @@ pub(super) struct Pool {
 }
 
 enum Value {
+    Null,
     Text(String),
     List(Vec<Rc<Node>>),
     Mapping(BTreeMap<String, Rc<Node>>),
@@ -145,7 +150,11 @@ fn parse(text: &str) -> Result<Vec<Rc<Node>>, YamlError> {
                 let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
                 let node = Node {
                     bytes: 16 + text.len(),
-                    value: Value::Text(if is_null { String::new() } else { text.into() }),
+                    value: if is_null {
+                        Value::Null
+                    } else {
+                        Value::Text(text.into())
+                    },
                     line: line + usize::from(is_block),
                     depth: 0,
                 };
@@ -191,6 +200,7 @@ impl Node {
 
     fn text(&self) -> Option<&str> {
         match &self.value {
+            Value::Null => Some(""),
             Value::Text(text) => Some(text),
             _ => None,
         }
@@ -439,7 +449,7 @@ impl Found {
 
     /// Stores a mapping that may describe brokers. Its settings are the sections from `first_section` on.
     fn add_component(&mut self, node: &Node, key: &str, path: PathId, first_section: usize) {
-        let values = BTreeMap::from_iter(deployment::KEYS.into_iter().filter_map(|key| {
+        let mut values = BTreeMap::from_iter(deployment::KEYS.into_iter().filter_map(|key| {
             let child = node.descendant(key)?;
             let text = child.text()?.to_owned();
             Some((
@@ -451,6 +461,14 @@ impl Found {
                 },
             ))
         }));
+        // Compose has a `version` of its own format.
+        if key.is_empty() && node.get("services").is_some() {
+            values.remove("version");
+        }
+        if let Some(version) = self.take_version_variable(path, first_section) {
+            values.insert(VERSION_VARIABLE, version);
+        }
+
         let entries = || self.sections[first_section..].iter().flatten();
         // The image of a parent chart is not that of its subchart.
         let has_settings = node.get("kafka").is_none()
@@ -470,6 +488,8 @@ impl Found {
         };
         let component = Component {
             values,
+            node_id: node_id(entries()),
+            has_kafka_tag: false,
             is_named_kafka: is_broker_image(key),
             is_chart: node.is_chart(key),
             is_service: path == child_path(child_path(0, "services"), key),
@@ -478,6 +498,26 @@ impl Found {
             files: [self.file.clone()].into(),
         };
         self.components.push((path, component));
+    }
+
+    /// Removes `KAFKA_VERSION` from the variables of the service, container or `ConfigMap` at `path`.
+    fn take_version_variable(
+        &mut self,
+        path: PathId,
+        first_section: usize,
+    ) -> Option<deployment::Value> {
+        let paths = ["environment", "env", "data"].map(|key| Some(child_path(path, key)));
+        let is_version =
+            |entry: &mut Entry| entry.name == VERSION_VARIABLE && paths.contains(&entry.path);
+        let entry = self.sections[first_section..]
+            .iter_mut()
+            .flat_map(|entries| entries.extract_if(.., is_version))
+            .last()?;
+        Some(deployment::Value {
+            text: entry.value,
+            file: self.file.clone(),
+            line: entry.line,
+        })
     }
 
     fn visit_value(&mut self, node: &Node, key: &str, prefix: &str, path: PathId) {
@@ -489,6 +529,7 @@ impl Found {
         let lower_key = key.to_lowercase();
         let is_for_settings = lower_key.contains("config") || lower_key.ends_with("properties");
         let mut entries = match &node.value {
+            Value::Null => Vec::new(),
             Value::Text(text) if is_for_settings => java::entries(text, node.line),
             Value::Text(text) => node.overrides(text),
             Value::List(elements) => {
@@ -528,6 +569,15 @@ impl Found {
                         .text_at("image")
                         .map_or(!children.contains_key("build"), is_kafka);
                 self.has_env_file |= may_be_broker && children.contains_key("env_file");
+                for (name, child) in children {
+                    // In Compose, `null` takes the value from the shell.
+                    if matches!(child.value, Value::Null) && key != "environment" {
+                        let name = chart_setting(name)
+                            .filter(|_| !is_for_settings)
+                            .unwrap_or_else(|| name.clone());
+                        self.nulls.insert((path, format!("{prefix}{name}")));
+                    }
+                }
                 for (key, child) in children {
                     let had_zookeeper = self.has_zookeeper;
                     let path = child_path(path, key);

@@ -132,3 +132,90 @@ fn a_later_file_replaces_the_same_path_only() {
         assert_eq!(read(&[&first, &second]).is_ok(), is_accepted, "{second}");
     }
 }
+
+#[test]
+fn nodes_with_different_ids_do_not_merge() {
+    let old = service(
+        "b",
+        "kafka:3.9.1",
+        "KAFKA_CFG_NODE_ID=1, KAFKA_NUM_IO_THREADS=4",
+    );
+    assert_reads(
+        &[&old, &service("b", "kafka:4.1.0", "KAFKA_NODE_ID=1")],
+        "4.1",
+    );
+    assert_reads(
+        &[&old, &service("b", "kafka:4.1.0", "KAFKA_NODE_ID=2")],
+        "3.9 version brokers",
+    );
+
+    for (id, is_accepted) in [(1, true), (2, false)] {
+        let other = service("b", "kafka", &format!("KAFKA_BROKER_ID={id}, {THREADS}"));
+        assert_eq!(read(&[&old, &other]).is_ok(), is_accepted);
+    }
+}
+
+#[test]
+fn a_version_beside_settings_is_read() {
+    for (text, expected) in [
+        ("kafka_version: 3.9.1", "3.9"),
+        ("version: 3.9.1", "3.9"),
+        ("version: 1.0.0\nimageTag: 3.9.1", "3.9"),
+        ("version: '3.9'\nservices: {}", "4.4"),
+        ("image: {name: apache/kafka, version: 3.9.1}", "3.9"),
+        (&service("b", "kafka", "KAFKA_VERSION=3.9.1"), "3.9"),
+        (&service("b", "shop", "KAFKA_VERSION=3.9.1"), "4.4"),
+    ] {
+        assert_reads(
+            &[&format!("{text}\nconfig:\n  num.io.threads: 2")],
+            expected,
+        );
+    }
+}
+
+#[test]
+fn another_feature_level_is_unused() {
+    for (level, expected) in [("3.8-IV0", "3.9 version"), ("3.9", "3.9")] {
+        assert_reads(
+            &[&format!(
+                "kafka.version=3.9.1\ninter.broker.protocol.version={level}"
+            )],
+            expected,
+        );
+        assert_reads(
+            &[&format!(
+                "kafka:\n  version: 3.9.1\n  metadataVersion: {level}"
+            )],
+            expected,
+        );
+    }
+}
+
+#[test]
+fn variables_in_a_tag_are_replaced() {
+    for image in ["apache/kafka:${KAFKA_VERSION}", "own:${KAFKA_VERSION}"] {
+        assert_reads(
+            &[&service("b", image, THREADS), "KAFKA_VERSION=4.1.0"],
+            "4.1",
+        );
+    }
+
+    let with_default = service("b", "apache/kafka:${V:-3.9.1}", THREADS);
+    assert_reads(&[&with_default], "3.9");
+    assert_reads(&["V=4.1.0", &with_default], "4.1");
+}
+
+#[test]
+fn null_removes_an_earlier_setting() {
+    let base = "kafka:\n  numIoThreads: 2\n  config: {min.insync.replicas: 2}";
+    for (removal, kept) in [
+        ("config: {min.insync.replicas: null}", "num.io.threads"),
+        ("config: null", "num.io.threads"),
+        ("numIoThreads: ~", "min.insync.replicas"),
+    ] {
+        let scenario = read(&[base, &format!("kafka:\n  {removal}")]).unwrap();
+        let keys = Vec::from_iter(scenario.layers().iter().filter_map(|layer| layer.key()));
+        assert_eq!(keys, [kept]);
+    }
+    assert!(read(&[base, "kafka:\n  config: {min.insync.replicas: ''}"]).is_err());
+}

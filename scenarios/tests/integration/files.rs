@@ -85,6 +85,16 @@ fn recorded_arrivals_are_read_from_beside_the_scenario() {
 }
 
 #[test]
+fn the_header_of_a_recording_may_have_capitals() {
+    let [capitals, plain] = [b"Time_S,Records\n1,5\n", b"time_s,records\n1,5\n"].map(|csv| {
+        let scenario = recorded(csv).unwrap();
+        let mut spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+        spec.producers.remove(0).arrivals
+    });
+    assert_eq!(capitals, plain);
+}
+
+#[test]
 fn unix_times_count_from_the_first_row() {
     let arrivals = |csv: &str| {
         let scenario = recorded(csv.as_bytes()).unwrap();
@@ -115,7 +125,11 @@ fn notes_name_the_unused_parts_of_a_recording_without_quoting_it() {
 
 #[test]
 fn wrong_recordings_are_named_with_their_line() {
-    let cases: [(&[u8], &str); 10] = [
+    let cases: [(&[u8], &str); 11] = [
+        (
+            b"time_s,record\n1,5\n",
+            "arrivals.csv:1: has an unknown name in column 2; did you mean \"records\"?",
+        ),
         (
             b"time_ms\n1\n0\n",
             "arrivals.csv:3: is earlier than the row before",

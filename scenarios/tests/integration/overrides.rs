@@ -314,3 +314,18 @@ fn a_counted_broker_needs_no_table() {
     let error = set(&scenario, &[("broker.4.num.io.threads", "1")]).unwrap_err();
     assert!(error.contains("an id from 1 to 3"), "{error}");
 }
+
+#[test]
+fn a_named_producer_keeps_its_override() {
+    let text = "title = 't'\nduration = '1s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]\nproducer = [{ name = 'a', rate = '1/s' }, { name = 'b', rate = '1/s' }]";
+    let scenario = Scenario::parse(text, "s").unwrap();
+    let all = ("producer.request.timeout.ms", "3s");
+    let first = ("producer.a.request.timeout.ms", "3s");
+    let second = ("producer.b.request.timeout.ms", "20s");
+
+    let producers = |edits: [_; 2]| spec(&set(&scenario, &edits).unwrap()).producers;
+    assert_eq!(producers([second, all]), producers([first, second]));
+
+    let error = set(&scenario, &[first, second, all]).err().unwrap();
+    assert!(error.contains("changes nothing"), "{error}");
+}
