@@ -47,9 +47,28 @@ pub(crate) fn value(of: Statistic, value: f64) -> String {
 }
 
 /// Formats a mean and half the width of its interval in one unit: `13.6 ± 0.5 s`. A share is in percentage points.
+pub(crate) fn with_margin(of: Statistic, mean: f64, margin: f64) -> String {
+    rounded(of, [mean, margin], margin, |[mean, margin], unit| {
+        format!("{mean} ± {margin}{unit}")
+    })
+}
+
+/// Formats a mean whose interval reaches from 0 to `high`: `1.5 s (0 to 3.3 s)`.
+pub(crate) fn with_upper_end(of: Statistic, mean: f64, high: f64) -> String {
+    rounded(of, [mean, high], high - mean, |[mean, high], unit| {
+        format!("{mean}{unit} (0 to {high}{unit})")
+    })
+}
+
+/// Passes a mean, another number and their unit to `join`. If `margin` is negligible, it returns only the mean.
 ///
 /// Both get the decimals that show one digit of `margin`, or two if it begins with 1 or 2.
-pub(crate) fn with_margin(of: Statistic, mean: f64, margin: f64) -> String {
+fn rounded(
+    of: Statistic,
+    [mean, other]: [f64; 2],
+    margin: f64,
+    join: impl Fn([String; 2], &str) -> String,
+) -> String {
     const DECIMALS_MAX: usize = 6;
 
     let (size, unit) = match (
@@ -64,17 +83,20 @@ pub(crate) fn with_margin(of: Statistic, mean: f64, margin: f64) -> String {
         (None, _) => (0.01, " points"),
     };
     let mean = mean / size;
+    let other = other / size;
     let margin = margin / size;
 
     let is_enough = |&decimals: &usize| margin * libm::exp10(decimals as f64) >= 3.0;
     match (0..=DECIMALS_MAX).find(is_enough) {
         None => human::trimmed(mean, DECIMALS_MAX) + unit,
-        Some(0) => format!(
-            "{} ± {}{unit}",
-            human::count(mean.round()),
-            human::count(margin.round())
+        Some(0) => join(
+            [mean, other].map(|number| human::count(number.round())),
+            unit,
         ),
-        Some(decimals) => format!("{mean:.decimals$} ± {margin:.decimals$}{unit}"),
+        Some(decimals) => join(
+            [mean, other].map(|number| format!("{number:.decimals$}")),
+            unit,
+        ),
     }
 }
 

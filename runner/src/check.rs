@@ -155,6 +155,9 @@ pub struct SuspectRule {
     pub base: String,
     /// The longest time between two fetches of a follower that keeps up. Set if the property is about such followers.
     pub fetch_gap_ns: Option<u64>,
+    /// Whether `base` violated the property too, with the same settings. `None` if the command did not test that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base_fails: Option<bool>,
 }
 
 impl SuspectRule {
@@ -171,6 +174,7 @@ impl SuspectRule {
         Some(SuspectRule {
             name: name.to_owned(),
             base: base.to_owned(),
+            base_fails: None,
             fetch_gap_ns: needs_keeping_up
                 .then(|| spec.replication.replica_lag_time_max.as_nanos() / 2),
         })
@@ -178,8 +182,17 @@ impl SuspectRule {
 
     fn explanation(&self) -> String {
         let SuspectRule { name, base, .. } = self;
-        let mut text =
-            format!("The rule {name} is the likely cause, unless {base} without it fails too.");
+        let mut text = match self.base_fails {
+            None => {
+                format!("The rule {name} is the likely cause, unless {base} without it fails too.")
+            }
+            Some(false) => {
+                format!("The rule {name} is the likely cause: {base} without it passed this check.")
+            }
+            Some(true) => {
+                format!("The profile {base} violates this property without the rule {name} too.")
+            }
+        };
         if let Some(gap) = self.fetch_gap_ns.map(SimDuration::from_nanos) {
             text += &format!(
                 " A follower keeps up if it fetches all new records at least every {gap}, which is half of \
@@ -315,7 +328,7 @@ impl Check {
 
     /// Returns the cause for display: its name, or `probably the rule hybrid`.
     pub fn cause_label(&self) -> Option<String> {
-        match self.suspect() {
+        match self.suspect().filter(|rule| rule.base_fails != Some(true)) {
             Some(rule) => Some(format!("probably the rule {}", rule.name)),
             None => self.cause.map(|cause| cause.name().to_owned()),
         }

@@ -173,6 +173,13 @@ impl Results {
                 total.command = plan.violation_command(cell, seed, &total.check);
             }
         }
+        for index in 0..results.checks.len() {
+            let total = &results.checks[index];
+            if let Some(cell) = total.cell {
+                results.checks[index].check = results.compared_with_base(cell, &total.check);
+            }
+        }
+
         // The checks of a cell begin with the most serious kind.
         for total in results
             .checks
@@ -188,6 +195,39 @@ impl Results {
         }
         let untested = results.untested(results.unchecked(), no_run_uses);
         Ok(results.finish(Some(plan.runs()), untested))
+    }
+
+    /// Returns a check of `cell`. If it suspects a custom rule, it gets the result of the profile without that rule.
+    pub fn compared_with_base(&self, cell: usize, check: &Check) -> Check {
+        let mut check = check.clone();
+        if let Some(violation) = &mut check.violation
+            && let Some(rule) = &mut violation.suspect
+        {
+            rule.base_fails = self.violates(&rule.base, cell, &check.id);
+        }
+        check
+    }
+
+    /// Returns whether `profile` violated a property with the varied values of `cell`; `None` if that was not tested.
+    fn violates(&self, profile: &str, cell: usize, id: &CheckId) -> Option<bool> {
+        let profiles = &self.plan.profiles;
+        let position = profiles.iter().position(|other| other.name() == profile)?;
+        let base = self.cell(cell - cell % profiles.len() + position)?;
+
+        let first = self
+            .checks
+            .partition_point(|total| total.cell.is_some_and(|cell| cell < base.cell));
+        let totals = self.checks[first..]
+            .iter()
+            .take_while(|total| total.cell == Some(base.cell));
+        let statuses = totals
+            .filter(|total| total.check.id == *id)
+            .map(|total| total.check.status);
+        match statuses.max()? {
+            Status::NotTested => None,
+            Status::Held => (base.runs == self.plan.seeds.count).then_some(false),
+            Status::Allowed | Status::Violated => Some(true),
+        }
     }
 
     /// Adds up the cells. The caller must [`finish`](Self::finish) the results.
@@ -401,13 +441,21 @@ impl Results {
 
     /// Returns the first of the cells with the worst run.
     pub fn worst_cell(&self) -> Option<&CellResult> {
-        self.cells.iter().reduce(|worst, cell| {
-            if cell.worst > worst.worst {
-                cell
-            } else {
-                worst
-            }
-        })
+        self.worst_cell_among(|_| true)
+    }
+
+    /// Returns the first of the wanted cells with the worst run.
+    pub fn worst_cell_among(&self, is_wanted: impl Fn(&CellResult) -> bool) -> Option<&CellResult> {
+        self.cells
+            .iter()
+            .filter(|cell| is_wanted(cell))
+            .reduce(|worst, cell| {
+                if cell.worst > worst.worst {
+                    cell
+                } else {
+                    worst
+                }
+            })
     }
 }
 

@@ -154,3 +154,24 @@ fn a_note_counts_the_rows_that_are_not_sent() {
         .err_has("leaves out 1 of 3 rows");
     assert_eq!(column(&lab, "records_offered"), [2.0]);
 }
+
+#[test]
+fn a_table_of_all_producers_says_whom_a_limit_applies_to() {
+    for (command, has_note) in [
+        ("replay clients-of.toml", true),
+        (
+            "sweep clients-of.toml --seeds 1 --vary producer.request.timeout.ms=3s,30s",
+            true,
+        ),
+        ("replay clients.toml", false),
+    ] {
+        let got = lab().run_line(&format!("isrlab {command}")).code(1);
+        let out = crate::common::unwrapped(&got.out);
+        for part in [
+            "of all producers.",
+            "\"longest outage\" applies only to producer pb. producers.csv has",
+        ] {
+            assert_eq!(out.contains(part), has_note, "{out}");
+        }
+    }
+}

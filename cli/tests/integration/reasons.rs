@@ -49,7 +49,7 @@ fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
     let (out, reasons) = replay_fast("clients.toml", 1);
     assert_has(
         &out,
-        "during fault zone. The producer waited for a connection. The leader",
+        "during fault zone. The producer was cut off from the leader by fault zone.",
     );
     assert_has(&out, "Only producer pa in rack a waited that long.");
     assert!(!reasons.contains("ended by"), "{reasons}");
@@ -105,6 +105,8 @@ fn a_custom_rule_is_the_likely_cause_of_an_unexplained_violation() {
         .code(1);
     let out = unwrapped(&got.out);
     assert_has(&out, "(cause: probably the rule hyst)");
+    assert_has(&out, "kafka-4.4 without it passed this check.");
+    assert!(!lab.read("o/report.html").contains("fails too"));
     assert_has(&out, "fetches all new records at least every 15");
     assert!(
         !out.contains("unknown") && !out.contains("new bug"),
@@ -169,4 +171,44 @@ fn no_setting_ends_an_outage_that_waited_for_the_controller() {
         lab.rows("o/incidents.csv")[0]["reasons"],
         "waits for follower 3"
     );
+}
+
+#[test]
+fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
+    let got = lab()
+        .run_line("isrlab replay clients.toml --set producer.request.timeout.ms=3s")
+        .code(1);
+    let out = unwrapped(&got.out);
+    assert_has(
+        &out,
+        "during fault zone. The producer was cut off from the leader by fault zone.",
+    );
+    assert!(
+        !out.contains("ended by") && !out.contains("expired"),
+        "{out}"
+    );
+}
+
+#[test]
+fn a_rule_is_not_blamed_if_its_base_fails_too() {
+    let lab = lab();
+    lab.write(
+        "eager.toml",
+        "leaves = \"lag > 0\"\ncheck.period = \"100ms\"",
+    );
+    let command = "isrlab replay kafka-4485 --rule eager.toml --profile pre-4485+eager";
+    assert_has(
+        &unwrapped(&lab.run_line(command).out),
+        "unless pre-4485 without it fails too",
+    );
+
+    let out = unwrapped(
+        &lab.run_line(&format!("{command} --profile pre-4485 --out o"))
+            .out,
+    );
+    assert_has(
+        &out,
+        "pre-4485 violates this property without the rule eager too",
+    );
+    assert!(!out.contains("probably the rule"), "{out}");
 }

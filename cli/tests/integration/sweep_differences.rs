@@ -23,6 +23,7 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
         .run_line(&format!("{GRAY} {keys} --seeds 8 --out o"))
         .code(0)
         .out_has("9 of 12 combinations pass, and 3 were cut short")
+        .out_has("96 runs (kafka-4.4 ignores rule.fast, so it runs once for all values)")
         .out_has("profile rule.fast 1.5 s")
         .out_has("kafka-4.4 any 13.6 ± 0.5 s, pass")
         .out_has("5.1 ± 1.1 s, cut short")
@@ -108,4 +109,16 @@ fn a_heat_map_names_the_colour_of_failures() {
         lab.read("o/heat-map-unavailable_ms_max.svg")
             .contains("fails the expected limit")
     );
+}
+
+#[test]
+fn a_sweep_of_a_rule_draws_means_and_offers_a_run_with_the_rule() {
+    let lab = lab();
+    lab.run_line(&format!(
+        "{GRAY} --plot unavailable_ms_max --vary rule.fast=1s,2s --duration 25s --seeds 3 --out o"
+    ))
+    .code(0)
+    .out_has("--profile kafka-4.4+hyst3");
+    let svg = lab.read("o/differences-unavailable_ms_max.svg");
+    assert!(svg.contains("mean of 3 seeds") && !svg.contains("maximum of"));
 }

@@ -38,7 +38,8 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
         let plot = || MetricPlot::new(grid, metric, |cell| Estimate::of(cell, metric), &format);
         let lines = match grid.results.plan.profiles.len() {
             1 => plot().lines(),
-            _ => plot().differences(),
+            _ => MetricPlot::new(grid, metric, |cell| Estimate::mean(cell, metric), &format)
+                .differences(),
         };
         [plot().heat_map(own_point), lines]
     });
@@ -197,10 +198,10 @@ impl<'a> MetricPlot<'a> {
     }
 
     /// Returns the title of the y axis or the colour bar. The ticks have the unit.
-    fn value_title(&self) -> String {
+    fn value_title(&self, is_maximum: bool) -> String {
         match self.metric {
             Statistic::Share(_) => "percentage of runs".to_owned(),
-            metric => description(metric) + &self.grid.over_seeds(metric),
+            metric => description(metric) + &self.grid.over_seeds(metric, is_maximum),
         }
     }
 
@@ -228,7 +229,7 @@ impl<'a> MetricPlot<'a> {
         let fraction = |value: f64| (value / step - first) / (last - first);
         let ticks = (first as i32..=last as i32).map(|it| f64::from(it) * step);
         let colour_bar = ColourBar {
-            title: self.value_title(),
+            title: self.value_title(wording::is_maximum(self.metric)),
             ticks: ticks.map(|it| (fraction(it), format(it))).collect(),
         };
         Some(Figure {
@@ -373,8 +374,8 @@ impl<'a> MetricPlot<'a> {
         Series::new("", &colour, data(text, is_dark))
     }
 
-    /// Builds the plot of a line chart, with the expected limits.
-    fn row(&self, curves: impl Iterator<Item = Series>) -> Row {
+    /// Builds the plot of a line chart, with the expected limits. `is_maximum` says that the curves are not means.
+    fn row(&self, is_maximum: bool, curves: impl Iterator<Item = Series>) -> Row {
         // A limit far above all values would flatten them.
         let limits = || self.bounds().filter(|&it| it <= 4.0 * self.range.1);
         // So would the wide intervals of a few seeds.
@@ -386,7 +387,11 @@ impl<'a> MetricPlot<'a> {
             includes: (0.0, (self.range.1 / step).ceil() * step),
             height: 160.0,
             cap,
-            ..Row::new(&self.value_title(), self.scale(), curves.chain(limits))
+            ..Row::new(
+                &self.value_title(is_maximum),
+                self.scale(),
+                curves.chain(limits),
+            )
         }
     }
 
@@ -408,7 +413,10 @@ impl<'a> MetricPlot<'a> {
             .flat_map(|(index, (estimates, names))| {
                 axis.curve(human::listed(names), estimates, index, lines.len())
             });
-        let panels = vec![panel(group.names.clone(), self.row(curves))];
+        let panels = vec![panel(
+            group.names.clone(),
+            self.row(wording::is_maximum(self.metric), curves),
+        )];
         if let omitted @ 1.. = omitted + skipped {
             self.notes
                 .push(format!("{omitted} more lines are in cells.csv."));
@@ -417,7 +425,7 @@ impl<'a> MetricPlot<'a> {
         Some(axis.finish(self.figure("lines", panels, 0), legend_title))
     }
 
-    /// Draws a line for each profile, and below them their paired differences from the first.
+    /// Draws the means of each profile, and below them their paired differences from the first.
     /// Each combination of the keys that are not on the x axis has a panel.
     fn differences(mut self) -> Option<Figure> {
         let results = self.grid.results;
@@ -426,8 +434,10 @@ impl<'a> MetricPlot<'a> {
         let mut differences = values.clone();
         for number in 0..results.plan.cells() {
             if let Some(cell) = results.cell(number) {
-                values[number % profiles.len()]
-                    .insert(self.grid.point_of(number), Estimate::of(cell, self.metric));
+                values[number % profiles.len()].insert(
+                    self.grid.point_of(number),
+                    Estimate::mean(cell, self.metric),
+                );
             }
         }
         for comparison in &results.differences {
@@ -477,7 +487,7 @@ impl<'a> MetricPlot<'a> {
                 settings.map(|(key, &value)| format!("{} = {}", key.title, key.values[value]));
             Panel {
                 title: settings.join(", "),
-                rows: vec![self.row(curves(&values).into_iter()), below],
+                rows: vec![self.row(false, curves(&values).into_iter()), below],
                 ..Panel::default()
             }
         });
@@ -485,6 +495,12 @@ impl<'a> MetricPlot<'a> {
 
         // A constant profile has a line here, so it needs no note.
         self.notes = vec!["differences.csv has the plotted differences.".into()];
+        if !self.limits.is_empty() && results.plan.seeds.count > 1 {
+            self.notes.push(
+                "A limit applies to each run, so a run can fail although the mean is within it."
+                    .into(),
+            );
+        }
         if shown < profiles.len() {
             self.notes
                 .push(format!("Only the first {shown} profiles are drawn."));

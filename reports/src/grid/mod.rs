@@ -36,13 +36,23 @@ pub(crate) struct Estimate {
 
 impl Estimate {
     pub(crate) fn of(cell: &CellResult, metric: Statistic) -> Self {
-        let values = cell.metric(metric);
-        let (value, interval) = if wording::is_maximum(metric) || cell.runs == 1 {
-            (values.max(), None)
+        if wording::is_maximum(metric) {
+            Estimate {
+                value: cell.metric(metric).max(),
+                interval: None,
+            }
         } else {
-            (values.mean(), values.interval(metric))
-        };
-        Estimate { value, interval }
+            Self::mean(cell, metric)
+        }
+    }
+
+    /// Returns the mean over the seeds, even of a maximum. One run has no interval.
+    pub(crate) fn mean(cell: &CellResult, metric: Statistic) -> Self {
+        let values = cell.metric(metric);
+        Estimate {
+            value: values.mean(),
+            interval: values.interval(metric).filter(|_| cell.runs > 1),
+        }
     }
 
     /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.
@@ -56,9 +66,10 @@ impl Estimate {
             .filter(|interval| interval.low < interval.high)
         {
             None => format(value),
-            Some(Interval { low, high }) if low == 0.0 || metric.is_share() => {
+            Some(Interval { low, high }) if metric.is_share() => {
                 format!("{} ({} to {})", format(value), format(low), format(high))
             }
+            Some(Interval { low: 0.0, high }) => wording::with_upper_end(metric, value, high),
             Some(Interval { low, high }) => wording::with_margin(metric, value, (high - low) / 2.0),
         }
     }
@@ -176,11 +187,11 @@ impl<'a> Grid<'a> {
 
     /// Returns the label of a metric, and its statistic over the seeds.
     pub(crate) fn title(&self, metric: Statistic) -> String {
-        wording::label(metric).to_owned() + &self.over_seeds(metric)
+        wording::label(metric).to_owned() + &self.over_seeds(metric, wording::is_maximum(metric))
     }
 
     /// Returns a suffix such as `, mean of 5 seeds`. It is empty with one seed.
-    pub(crate) fn over_seeds(&self, metric: Statistic) -> String {
+    pub(crate) fn over_seeds(&self, metric: Statistic, is_maximum: bool) -> String {
         let seeds = self.results.plan.seeds.count;
         let up_to = if self.results.is_complete() {
             ""
@@ -189,7 +200,7 @@ impl<'a> Grid<'a> {
         };
         let statistic = match metric {
             _ if seeds == 1 => return String::new(),
-            _ if wording::is_maximum(metric) => "maximum",
+            _ if is_maximum => "maximum",
             Statistic::Share(_) => "percentage",
             Statistic::Metric(_) => "mean",
         };

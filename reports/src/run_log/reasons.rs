@@ -12,7 +12,7 @@ use isrlab_sim::event::{
 };
 use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::quota::ThrottleSide;
-use isrlab_sim::spec::{ClusterSpec, Node};
+use isrlab_sim::spec::{ClusterSpec, Effect, Node};
 use isrlab_sim::summary::{RunSummary, WaitEnd};
 use itertools::{Itertools, izip};
 
@@ -37,6 +37,7 @@ const RULES: &[fn(&PartitionFacts<'_>, &mut Episode)] = &[
     slow_followers,
     missing_controller,
     unclean_election,
+    producer_cut_off,
     time_of_each_wait,
     follower_outside_isr,
     ending_setting,
@@ -226,6 +227,44 @@ impl PartitionFacts<'_> {
             .into_iter()
             .flatten()
             .filter(|(index, _)| *index != self.index)
+    }
+
+    /// Returns whether the producer with this index waited at least half as long as the worst one.
+    fn has_waited(&self, producer: usize, impact: &Impact) -> bool {
+        let Some(found) = self.run.summary.history.producers.get(producer) else {
+            return false;
+        };
+
+        let timelines = &found.waits.by_partition;
+        let position = timelines.binary_search_by_key(&self.index, |(index, _)| *index);
+        let outages = position.map_or(&[][..], |position| timelines[position].1.listed());
+        outages.iter().any(|outage| {
+            impact.time.contains(&outage.from.as_nanos())
+                && outage.wait_max.as_nanos() >= impact.wait_ns / 2
+        })
+    }
+
+    /// Returns for how long `cut` separated a producer from the leader, in the phases of `time` without an obstacle.
+    /// It is 0 if an election ended the separation: then the producer waited for the old leader.
+    fn cut_off_ns(&self, producer: &str, cut: &Occurrence, time: &Range<u64>) -> u64 {
+        let until = cut.period.1.min(time.end);
+        let leaders = self
+            .history
+            .leaders
+            .iter()
+            .rev()
+            .skip_while(|(at, _)| *at >= until);
+        let unreachable = leaders
+            .take_while(|(_, leader)| leader.is_some_and(|id| separates(&cut.scope, producer, id)));
+        let Some(&(elected, _)) = unreachable.last() else {
+            return 0;
+        };
+
+        let phases = self.history.phases(time).iter();
+        phases
+            .filter(|phase| phase.reason.is_none())
+            .map(|phase| phase.overlap_ns(elected.max(cut.period.0), until))
+            .sum()
     }
 
     /// Returns the events that ended a wait in a producer during `time`, including its end.
@@ -487,25 +526,85 @@ fn unclean_election(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     }
 }
 
-/// An obstacle took the time of its phases. Any other wait that has no time yet gets that of the phases without an obstacle.
+/// Returns whether `scope` has the messages between a producer and a broker, in either direction.
+fn separates(scope: &Scope, producer: &str, broker: i32) -> bool {
+    let Scope::Links { from, to, .. } = scope else {
+        return false;
+    };
+
+    let has_producer = |side: &Vec<Node>| {
+        side.iter()
+            .any(|node| matches!(node, Node::Client(name) if name == producer))
+    };
+    let has_broker = |side: &Vec<Node>| side.contains(&Node::Broker(broker));
+    (from.as_ref().is_none_or(has_producer) && to.as_ref().is_none_or(has_broker))
+        || (from.as_ref().is_none_or(has_broker) && to.as_ref().is_some_and(has_producer))
+}
+
+/// A cut is no obstacle in the brokers' state while other producers reach the leader. This names its fault.
+/// No timeout helps a producer during a cut, so none is named if the cut took most of the time.
+fn producer_cut_off(facts: &PartitionFacts<'_>, episode: &mut Episode) {
+    let impact = &mut episode.impact;
+    let run = facts.run;
+
+    for (fault, (_, occurrences)) in izip!(&run.spec.faults, &run.faults) {
+        if !matches!(fault.effect, Effect::Links(_, impairment, _) if impairment.is_cut()) {
+            continue;
+        }
+
+        let producers = run.spec.producers.iter().enumerate();
+        let times = producers
+            .filter(|&(index, _)| facts.has_waited(index, impact))
+            .map(|(_, producer)| {
+                let cuts = occurrences
+                    .iter()
+                    .filter(|cut| touches(&impact.time, cut.period));
+                cuts.map(|cut| facts.cut_off_ns(&producer.name, cut, &impact.time))
+                    .sum::<u64>()
+            });
+        let Some(ns) = times.max().filter(|&ns| ns > run.threshold_ns / 2) else {
+            continue;
+        };
+
+        impact.add_wait(Reason::ProducerCutOff(fault.name.clone()), ns);
+        if ns > impact.unavailable_ns.saturating_sub(impact.explained_ns) / 2 {
+            impact.reasons.retain(|reason| {
+                !matches!(
+                    reason,
+                    Reason::Timeout(_) | Reason::Throttle(_) | Reason::Unknown
+                )
+            });
+        }
+    }
+}
+
+/// An obstacle took the time of its phases. Any other wait that has no time yet gets that of the phases without an
+/// obstacle, less the time for which a producer was cut off.
 fn time_of_each_wait(facts: &PartitionFacts<'_>, episode: &mut Episode) {
     let impact = &mut episode.impact;
     let phases = facts.history.phases(&impact.time);
+
+    let cuts = impact
+        .reason_ns
+        .iter()
+        .filter(|(reason, _)| matches!(reason, Reason::ProducerCutOff(_)));
+    let cut_ns = cuts.map(|(_, &ns)| ns).max().unwrap_or(0);
 
     for reason in impact
         .reasons
         .iter()
         .filter(|reason| reason.role() == Role::Wait)
     {
-        let obstacle = match reason {
-            Reason::Obstacle(obstacle) => Some(*obstacle),
-            _ => None,
+        let (obstacle, taken_ns) = match reason {
+            Reason::Obstacle(obstacle) => (Some(*obstacle), 0),
+            _ => (None, cut_ns),
         };
         let own = phases.iter().filter(|phase| phase.reason == obstacle);
-        impact
-            .reason_ns
-            .entry(reason.clone())
-            .or_insert(own.map(Outage::length_ns).sum());
+        impact.reason_ns.entry(reason.clone()).or_insert(
+            own.map(Outage::length_ns)
+                .sum::<u64>()
+                .saturating_sub(taken_ns),
+        );
     }
 }
 
@@ -645,19 +744,12 @@ fn some_producers(facts: &PartitionFacts<'_>, episode: &mut Episode) {
 
     let mut names = Vec::new();
     let mut has_others = false;
-    for (producer, found) in izip!(
+    for (index, producer, found) in izip!(
+        0..,
         &facts.run.spec.producers,
         &facts.run.summary.history.producers
     ) {
-        let timelines = &found.waits.by_partition;
-        let position = timelines.binary_search_by_key(&facts.index, |(index, _)| *index);
-        let outages = position.map_or(&[][..], |position| timelines[position].1.listed());
-        let has_waited = outages.iter().any(|outage| {
-            impact.time.contains(&outage.from.as_nanos())
-                && outage.wait_max.as_nanos() >= impact.wait_ns / 2
-        });
-
-        if has_waited {
+        if facts.has_waited(index, impact) {
             names.push(match &producer.host.rack {
                 Some(rack) => format!("{} in rack {rack}", producer.name),
                 None => producer.name.clone(),

@@ -649,3 +649,16 @@ fn the_overview_draws_waits_that_end_after_the_load() {
         number(it, "produce_wait_max_ms")
     });
 }
+
+/// The mean is 1.333, and its interval ends at 5.128.
+#[test]
+fn an_interval_from_zero_is_rounded_by_its_margin() {
+    let mut plan = plan_of(crate::common::DEMO, "demo", &["post-4485"], 3);
+    plan.plots = vec!["records_appended".parse().unwrap()];
+    let report = scripted(&varied(plan, &[]), |_, seed, _| {
+        let mut summary = summary();
+        summary.records_appended = [0, 1, 3][seed as usize % 3];
+        summary
+    });
+    crate::common::assert_has(&report.document.page(), &[">1 (0 to 5)<"]);
+}

@@ -162,6 +162,7 @@ fn values(
         };
         estimate.text(metric) + &runs + &suffix(cell)
     });
+    blocks.extend(super::subjects_note(&grid.results.plan, &[metric]));
     blocks.extend(widest.filter(|it| is_wide && it.low < it.high).map(|it| {
         let [low, high] = [it.low, it.high].map(|end| wording::value(metric, end));
         Block::Note(format!(

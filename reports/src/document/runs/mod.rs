@@ -97,10 +97,14 @@ fn after_replay(results: &Results) -> Option<Block> {
 }
 
 fn after_sweep(results: &Results) -> Option<Block> {
-    let cell = results.worst_cell().filter(|_| results.is_complete())?;
-    let purpose = match cell.runs_failed {
-        0 => "look at one run",
-        _ => "look at a run that failed",
+    let worst = results.worst_cell().filter(|_| results.is_complete())?;
+    let has_rule = |cell: &CellResult| results.plan.profile(cell.cell).custom_rule().is_some();
+    let (purpose, cell) = match worst.runs_failed {
+        0 => (
+            "look at one run",
+            results.worst_cell_among(has_rule).unwrap_or(worst),
+        ),
+        _ => ("look at a run that failed", worst),
     };
     let command = results.plan.repeat_command(cell.cell, cell.worst_seed);
     Some(Block::next(purpose, &format!("{command} --verbose")))
@@ -143,7 +147,7 @@ fn simulated(
     let blocks = chain!([list], tally, caveats(results));
     sections.extend([
         checks::section(blocks),
-        story::section(plan, details).verbose(),
+        story::section(results, details).verbose(),
         Section::new("metrics", "All metrics", all_metrics(grid)),
         reproduce(results, &same_bytes()),
     ]);
@@ -334,7 +338,17 @@ fn scope(grid: &Grid<'_>) -> String {
     let product = factors.join(" × ");
     let runs = counted(plan.runs(), "run");
     if plan.combinations() < plan.cells() {
-        format!("{product}: {runs} without repeats")
+        let ignored = plan.profiles.iter().filter_map(|profile| {
+            let axes = plan.axes.iter().filter(|axis| !plan.affects(axis, profile));
+            let keys = human::listed(axes.map(|axis| axis.key()));
+            (!keys.is_empty()).then(|| {
+                format!(
+                    "{} ignores {keys}, so it runs once for all values",
+                    profile.name()
+                )
+            })
+        });
+        format!("{product}: {runs} ({})", ignored.format("; "))
     } else {
         format!("{product} = {runs}")
     }
@@ -395,11 +409,49 @@ fn metrics(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
         .map(wording::label)
         .join(", ");
     let note = (!zeros.is_empty()).then(|| Block::Note(format!("Always 0: {zeros}.")));
-    let blocks = [
-        Block::brief(metric_table(grid, main.collect())),
-        Block::verbose(chain!([metric_table(grid, others)], note)),
-    ];
+    let table = |metrics: Vec<Statistic>| {
+        let subjects = subjects_note(plan, &metrics);
+        chain!([metric_table(grid, metrics)], subjects)
+    };
+    let blocks = chain!(
+        table(main.collect()).map(Block::brief),
+        [Block::verbose(table(others).chain(note))]
+    );
     Section::new("results", "Results", blocks)
+}
+
+/// Returns a note for a table of `metrics`, if an expectation limits one of them only for the subject in its `of`.
+fn subjects_note(plan: &Plan, metrics: &[Statistic]) -> Option<Block> {
+    let limits = plan
+        .scenario
+        .expectations()
+        .iter()
+        .filter_map(|expectation| {
+            let subject = expectation.subject()?;
+            let limited = expectation
+                .metrics()
+                .into_iter()
+                .map(|metric| Statistic::from(metric.id));
+            Some(
+                limited
+                    .filter(|metric| metrics.contains(metric))
+                    .map(move |metric| (metric, subject)),
+            )
+        });
+    let sentences = grouped(limits.flatten().unique())
+        .into_iter()
+        .map(|(metric, subjects)| {
+            format!(
+                "A limit on \"{}\" applies only to {}.",
+                wording::label(metric),
+                human::listed(subjects)
+            )
+        })
+        .join(" ");
+
+    (!sentences.is_empty()).then(|| Block::Note(format!(
+        "These values are of all producers. {sentences} producers.csv has the values of each producer."
+    )))
 }
 
 /// With one seed each profile has a row. With several, each metric has one for each profile.

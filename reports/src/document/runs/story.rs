@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{Check, CheckKind, Plan};
+use isrlab_runner::{Check, CheckKind, Results};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
@@ -13,11 +13,15 @@ use crate::story::{short_story, steps_to};
 
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
 /// unless it is ordinary.
-pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
-    let checks = details.runs.iter().flat_map(|run| {
+pub(crate) fn section(results: &Results, details: &Details) -> Section {
+    let plan = &results.plan;
+    let compared = Vec::from_iter(details.runs.iter().flat_map(|run| {
         let checks = run.record.checks.iter();
-        checks.filter_map(move |check| Some((run, check, check.violation.as_deref()?)))
-    });
+        checks.map(move |check| (run, results.compared_with_base(run.record.cell, check)))
+    }));
+    let checks = compared
+        .iter()
+        .filter_map(|(run, check)| Some((*run, check, check.violation.as_deref()?)));
     let checks = checks
         // No event of the cluster explains a mistake in a formula.
         .filter(|(_, check, _)| check.cause != Some(Cause::OwnFormula))

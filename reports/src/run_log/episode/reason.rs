@@ -32,6 +32,8 @@ pub(crate) enum Reason {
     Unknown,
     /// The high watermark waited for the follower with this id, although it was not in the ISR.
     OutsideIsr(i32),
+    /// The fault with this name kept a producer from reaching the leader.
+    ProducerCutOff(String),
     /// The setting or rule that ended the longest outage.
     EndedBy(&'static str),
     /// The producers that waited much longer than the others, such as `producer app in rack a`.
@@ -144,6 +146,10 @@ impl Reason {
             Self::OutsideIsr(id) => [
                 &format!("waits for follower {id} outside the ISR"),
                 &format!("the leader waited for a follower outside the ISR, on broker {id}"),
+            ],
+            Self::ProducerCutOff(fault) => [
+                &format!("producer cut off by fault {fault}"),
+                &format!("the producer was cut off from the leader by fault {fault}"),
             ],
             Self::EndedBy(setting) => [
                 &format!("ended by {setting}"),
