@@ -155,7 +155,7 @@ pub struct SuspectRule {
     pub base: String,
     /// The longest time between two fetches of a follower that keeps up. Set if the property is about such followers.
     pub fetch_gap_ns: Option<u64>,
-    /// Whether `base` violated the property too, with the same settings. `None` if the command did not test that.
+    /// Whether `base` violated the property too, with the same settings. `None` if the command did not run it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base_fails: Option<bool>,
 }
@@ -187,7 +187,9 @@ impl SuspectRule {
                 format!("The rule {name} is the likely cause, unless {base} without it fails too.")
             }
             Some(false) => {
-                format!("The rule {name} is the likely cause: {base} without it passed this check.")
+                format!(
+                    "The rule {name} is the likely cause: {base} ran without it, and had no such violation."
+                )
             }
             Some(true) => {
                 format!("The profile {base} violates this property without the rule {name} too.")

@@ -208,7 +208,7 @@ impl Results {
         check
     }
 
-    /// Returns whether `profile` violated a property with the varied values of `cell`; `None` if that was not tested.
+    /// Returns whether `profile` violated a property with the varied values of `cell`; `None` if its runs are missing.
     fn violates(&self, profile: &str, cell: usize, id: &CheckId) -> Option<bool> {
         let profiles = &self.plan.profiles;
         let position = profiles.iter().position(|other| other.name() == profile)?;
@@ -223,11 +223,8 @@ impl Results {
         let statuses = totals
             .filter(|total| total.check.id == *id)
             .map(|total| total.check.status);
-        match statuses.max()? {
-            Status::NotTested => None,
-            Status::Held => (base.runs == self.plan.seeds.count).then_some(false),
-            Status::Allowed | Status::Violated => Some(true),
-        }
+        let has_violation = statuses.max() > Some(Status::Held);
+        (has_violation || base.runs == self.plan.seeds.count).then_some(has_violation)
     }
 
     /// Adds up the cells. The caller must [`finish`](Self::finish) the results.

@@ -105,7 +105,7 @@ fn a_custom_rule_is_the_likely_cause_of_an_unexplained_violation() {
         .code(1);
     let out = unwrapped(&got.out);
     assert_has(&out, "(cause: probably the rule hyst)");
-    assert_has(&out, "kafka-4.4 without it passed this check.");
+    assert_has(&out, "kafka-4.4 ran without it, and had no such violation.");
     assert!(!lab.read("o/report.html").contains("fails too"));
     assert_has(&out, "fetches all new records at least every 15");
     assert!(
