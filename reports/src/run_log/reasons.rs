@@ -59,8 +59,11 @@ pub(super) struct RunFacts<'a> {
     /// By partition: the replicas that left the ISR, in order of time.
     removals: Vec<Vec<Removal>>,
     /// By topic and leader: the long phases of outages that have an obstacle.
-    blocked: HashMap<(&'a str, Option<i32>), Vec<(PartitionIndex, Outage)>>,
+    blocked: HashMap<TopicLeader<'a>, Vec<(PartitionIndex, Outage)>>,
 }
+
+/// The name of a topic, and the `broker.id` of a leader of its partitions.
+type TopicLeader<'a> = (&'a str, Option<i32>);
 
 /// A replica left the ISR.
 #[derive(Clone)]

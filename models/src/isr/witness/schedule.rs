@@ -114,7 +114,7 @@ impl Schedule {
             base_offset -= setting.records(setting.abstraction().far());
         }
 
-        let mut states = vec![Snapshot::of(setting, &expanded, base_offset)];
+        let mut states = vec![Snapshot::of(setting, expanded, base_offset)];
         let mut events = Vec::new();
         let mut within_tick = 0;
         for (index, &action) in actions.iter().enumerate() {
