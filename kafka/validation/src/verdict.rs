@@ -407,6 +407,13 @@ mod tests {
             status: FaultStatus::Applied,
         });
         let mut run = clean_run(metadata, faults.collect());
+        run.findings
+            .producers
+            .resize_with(cell.spec.producers.len(), Default::default);
+        for producer in &mut run.findings.producers {
+            producer.records.offered = 500;
+            producer.acknowledged = 500;
+        }
         change(&mut run, trigger.violation.unwrap());
         trigger.judge(&run).outcome(strict).exit_code() as u8
     }
