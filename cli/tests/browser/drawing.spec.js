@@ -400,6 +400,8 @@ test("the clients' state is true for rare writes and for acks=1", async ({ serve
   await idle(page);
   await breakBroker(page, 1, "Cut off");
   await expectEvent(page, "Broker 1 still acts as the leader");
+  // The outage begins with the first write after the cut.
+  await seek(page, 32);
   await expect(broker(page, 1).locator(".note")).toContainText("outage");
   for (const seconds of [42, 42.5, 45.6]) {
     await seek(page, seconds);
@@ -488,7 +490,11 @@ test("the clients show the age of the oldest write", async ({ serverUrl, open })
   const page = await open(serverUrl, LAPTOP);
   await openScenario(page, "availability-zone-lost");
   // Otherwise these waits would be shown as an outage.
-  await editScenario(page, { "\nduration =": '\noutage.threshold = "60s"\nduration =' });
+  await editScenario(page, {
+    "\nduration =": '\noutage.threshold = "60s"\nduration =',
+    // An age counts from the end of an interval, so it is exact only for a write just before 30 s.
+    'rate = "300/s"': 'arrivals = { rate = "300/s", first = "0s" }',
+  });
   await seek(page, 51.9);
   // The zone is lost at 30 s.
   await expect(producers(page)).toContainText("have waited 21.9 s");

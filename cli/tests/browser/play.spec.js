@@ -33,6 +33,7 @@ async function tour(page) {
     await expect(producers(page)).toContainText("Producers can write");
     await breakBroker(page, 1, "Kill");
     await expectEvent(page, "Broker 1 is fenced");
+    await seek(page, 31);
     await expect(producers(page)).toContainText("the leader is not running");
     await seek(page, 45);
     await expect(producers(page)).toContainText("Producers can write");

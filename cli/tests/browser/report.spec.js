@@ -145,7 +145,7 @@ test("a check of the ISR model has each mark in the row of its property", async 
     await expectLayout(page, view);
     const row = (name) => page.locator("#properties tr", { hasText: name });
     await expect(row("leaves-isr")).toContainText("✓ 15 s");
-    await expect(row("g1-strict")).toContainText("✗ 15 s");
+    await expect(row("g1-strict")).toContainText("✗ no limit");
   }
 });
 
