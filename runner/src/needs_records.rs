@@ -44,16 +44,17 @@ fn limits_untouched_waits(cell: &Cell, summary: &RunSummary, id: &CheckId) -> bo
 /// Returns a check for each `[[producer]]` table that offered no record, or for all if no record was acknowledged.
 pub(crate) fn unused_producers(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     let tables = &cell.scenario.file().producers;
-    let mut producers = summary.history.producers.iter();
-    let applications = cell.spec.producers.len() - cell.spec.lag.tasks();
-    let writes_nothing = producers
-        .clone()
-        .take(applications)
-        .all(|counts| counts.acknowledged == 0)
-        && !cell
-            .scenario
-            .expects_failed_records(&cell.spec.profile, summary);
+    let producers = &summary.history.producers;
 
+    // The producers of mirrors come last, and belong to no table.
+    let count = cell.spec.producers.len() - cell.spec.lag.tasks();
+    let mut applications = producers.iter().take(count);
+    let has_acknowledged = applications.any(|counts| counts.acknowledged > 0);
+    let profile = &cell.spec.profile;
+    let writes_nothing =
+        !has_acknowledged && !cell.scenario.expects_failed_records(profile, summary);
+
+    let mut producers = producers.iter();
     let mut checks = Vec::new();
     for table in tables {
         let clones = producers.by_ref().take(table.count.unwrap_or(1));

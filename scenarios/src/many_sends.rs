@@ -55,7 +55,7 @@ fn sends(producer: &ProducerSpec, spec: &ClusterSpec) -> f64 {
 
 /// Returns the `--set` options that make the sends of a producer larger by a power of ten.
 ///
-/// Returns `None` if it has no steady rate, does not batch, or cannot send ten times as much at once.
+/// Returns `None` if the producer has no steady rate, does not batch, or cannot make its sends ten times larger.
 fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
     let (rate_key, rate) = match table.rate {
         Some(rate) => ("rate", rate),

@@ -18,13 +18,7 @@ pub(crate) fn case(name: &str) -> PathBuf {
 
 /// Returns a folder with the files of all subjects.
 pub(crate) fn lab() -> Lab {
-    let lab = Lab::new();
-    for path in files(&root().join(FOLDER)) {
-        let copy = lab.path(path.file_name().unwrap().to_str().unwrap());
-        assert!(!copy.exists(), "another case has the name of {path:?}");
-        std::fs::copy(path, copy).unwrap();
-    }
-    lab
+    Lab::with_files_of(FOLDER)
 }
 
 /// Runs a command, and asserts that its mark, its exit code and its JUnit file agree.

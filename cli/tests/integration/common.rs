@@ -45,6 +45,17 @@ pub(crate) struct Got {
 }
 
 impl Lab {
+    /// Copies the files in and below a folder of the repository. Their names must differ.
+    pub(crate) fn with_files_of(folder: &str) -> Lab {
+        let lab = Lab::new();
+        for path in files(&root().join(folder)) {
+            let copy = lab.path(path.file_name().unwrap().to_str().unwrap());
+            assert!(!copy.exists(), "another file has the name of {path:?}");
+            std::fs::copy(path, copy).unwrap();
+        }
+        lab
+    }
+
     pub(crate) fn new() -> Self {
         Lab {
             folder: tempfile::tempdir().expect("a folder for the test"),

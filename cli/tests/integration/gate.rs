@@ -1,15 +1,10 @@
 //! The commands in `scenarios/tests/gate`, and the edges of the rules that decide them.
 
 use crate::cases::run_in;
-use crate::common::{Got, Lab, files, root};
+use crate::common::{Got, Lab};
 
 fn lab() -> Lab {
-    let lab = Lab::new();
-    for path in files(&root().join("scenarios/tests/gate")) {
-        let name = path.file_name().unwrap().to_str().unwrap();
-        std::fs::copy(&path, lab.path(name)).unwrap();
-    }
-    lab
+    Lab::with_files_of("scenarios/tests/gate")
 }
 
 /// Replays a file of that folder with `--strict`, after each replacement in `edits`.

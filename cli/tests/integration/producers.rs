@@ -1,16 +1,9 @@
 //! Results, expectations and overrides for single producers, and their recorded workloads.
 
-use crate::common::{Got, Lab, files, root, total};
+use crate::common::{Got, Lab, total};
 
 fn lab() -> Lab {
-    let lab = Lab::new();
-    for path in files(&root().join("scenarios/tests/new-users")) {
-        lab.write(
-            path.file_name().unwrap().to_str().unwrap(),
-            std::fs::read(&path).unwrap(),
-        );
-    }
-    lab
+    Lab::with_files_of("scenarios/tests/new-users")
 }
 
 fn column(lab: &Lab, name: &str) -> Vec<f64> {

@@ -7,14 +7,7 @@ use crate::common::*;
 
 /// Returns a folder with the files of `scenarios/tests/new-users`.
 fn lab() -> Lab {
-    let lab = Lab::new();
-    for path in files(&root().join("scenarios/tests/new-users")) {
-        lab.write(
-            path.file_name().unwrap().to_str().unwrap(),
-            std::fs::read(&path).unwrap(),
-        );
-    }
-    lab
+    Lab::with_files_of("scenarios/tests/new-users")
 }
 
 /// Replays with the short timeouts of the guide. Returns the unwrapped output, and the first incident's reasons.

@@ -173,7 +173,7 @@ impl Backlog {
 
     /// Returns the change of the backlog in records per second, over the second half of the time since the reader last kept up.
     ///
-    /// A rise counts only if the reader has never been behind for so long. So a burst like one that it has cleared gives 0.
+    /// A rise counts only if this is the longest time that the reader has been behind. So a burst like one that it has cleared gives 0.
     pub fn growth_per_s(&self) -> f64 {
         let change = self.growth.change_per_s();
         if self.growth.is_longest() {

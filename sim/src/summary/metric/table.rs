@@ -512,7 +512,7 @@ const LAG_QUIET_RISE_MAX: &str =
     "Largest rise of a partition's reported lag without new records, in records.";
 const BACKLOG_LAST: &str = "True total backlog at the end, in records.";
 const BACKLOG_MAX: &str = "Largest backlog of one mirror or share group, in records.";
-const BACKLOG_GROWTH_PER_S: &str = "Change of the total backlog in records per second, over the second half of the time since the reader last kept up. A rise counts only if the reader has never been behind for so long.";
+const BACKLOG_GROWTH_PER_S: &str = "Change of the total backlog in records per second, over the second half of the time since the reader last kept up. A rise counts only if this is the longest time that the reader has been behind.";
 const BACKLOG_GONE_MS: &str = "When the reader last caught up; 0 if it was never behind.";
 const THROUGHPUT_PER_S: &str = "Records processed per second. Each mirror or share group counts from the first to the last time that it had any.";
 const PARTITION_BACKLOG_MAX: &str = "Largest backlog in one partition, in records.";
