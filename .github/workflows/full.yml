@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [searches, seeds, mutants, readers, recorder, brokers, python, browser, wasm, package]
+        part: [searches, instructions, seeds, mutants, readers, recorder, brokers, python, browser, wasm, package]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:

@@ -16,10 +16,12 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 type Cost = [f64; 4];
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const COMMANDS: [&str; 10] = [
+const COMMANDS: [&str; 12] = [
+    "replay kafka-4485",
+    "replay kafka-4485 --profile post-4485",
+    "replay wide.toml",
     "replay production.toml",
-    "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink",
-    "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink --set fuzz.kinds=KINDS",
+    "fuzz --profile kafka-4.4 --seeds 768 --no-shrink",
     "fuzz mine.toml --seeds 128 --no-shrink",
     "sweep map.toml",
     "check isr --format json",
@@ -28,10 +30,6 @@ const COMMANDS: [&str; 10] = [
     "check share-lag",
     "check timestamps",
 ];
-/// The faults that 1aab4a5a draws. Later builds also draw mirrors, share groups and timestamps.
-const KINDS: &str = "crash,partition,pause,shutdown,reassignment,hold,link-stall,controller-failover,\
-    metadata-delay,disk-loss,cancel-reassignment,preferred-election,min-isr-change,power-loss,slow-disk,\
-    slow-network,link-delay,link-loss,delete-records,offload-records,delete-checkpoints,fetcher-stall";
 const MORE_COMMANDS: [&str; 10] = [
     "replay rolling.toml",
     "logs server.log",
@@ -108,7 +106,6 @@ fn rows(options: &Options) -> Vec<(String, Work)> {
         ("more records", cluster(10, 1_000, 1_500)),
         ("more records", cluster(10, 1_000, 7_500)),
         ("more partitions", cluster(10, 10_000, 300)),
-        ("more partitions", cluster(10, 30_000, 300)),
         ("more brokers", cluster(30, 1_000, 300)),
         ("more brokers", cluster(100, 1_000, 300)),
     ] {
@@ -215,15 +212,8 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
             (*line, *threads)
         }
     };
-    let line = format!("{line} --threads {threads}").replace("KINDS", KINDS);
+    let line = format!("{line} --threads {threads}");
     isrlab.args(line.split(' '));
-    if line.starts_with("fuzz mine.toml") {
-        // Some builds reduce the load of most runs by default.
-        run(Command::new(program).arg("schema"), &[0], &log)?;
-        if fs::read_to_string(&log)?.contains("\"thin\":") {
-            isrlab.args(["--set", "fuzz.thin=false"]);
-        }
-    }
     // A search exits with 1 if it finds a bug of Kafka.
     let codes = [0, i32::from(line.starts_with("fuzz"))];
     run(&mut isrlab, &codes, &log)

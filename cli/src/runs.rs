@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use clap::Args;
-use isrlab_reports::document;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{EventFiles, Identity, RunTables, write_differences};
+use isrlab_reports::{document, story};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
     Cell, Control, ExitCode, Parts, Plan, Results, RunError, RunRecord, Sampling, Statistic, dask,
@@ -160,18 +160,17 @@ fn run_observed(
     };
     let runs = parallel(plan.threads, plan.cells(), |cell| {
         let first = kept().remove(&(cell, seed));
-        // Only a violation has a story, so its run is repeated with more detail.
-        let has_story = results
-            .checks
-            .iter()
-            .any(|it| it.cell == Some(cell) && it.check.violation.is_some());
-        if first.is_some() && !has_story {
+        // Following every record is slow, so a run is repeated for that only if a story needs it.
+        let mut totals = results.checks.iter();
+        let needs_writes =
+            totals.any(|total| total.cell == Some(cell) && story::needs_writes(&total.check));
+        if first.is_some() && !needs_writes {
             return Ok(first);
         }
         drop(first);
         let cell = plan.prepare(cell)?;
         let log = drawn_log(&cell);
-        let log = if has_story { log.with_writes() } else { log };
+        let log = if needs_writes { log.with_writes() } else { log };
         observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
     })?;
     Ok((results, Details { runs }))

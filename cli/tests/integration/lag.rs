@@ -123,3 +123,27 @@ fn a_total_lag_has_no_value_if_it_omits_a_backlog() {
         run_in(&lab, "replay s.toml --strict --no-files").code(code);
     }
 }
+
+#[test]
+fn the_backlog_of_a_consumer_includes_partitions_that_are_quiet_between_two_samples() {
+    // Each partition gets a record every 3 s, and the backlog is sampled about every 0.5 s.
+    let lab = lab();
+    lab.write(
+        "quiet.toml",
+        r#"
+        title = "A consumer reads many quiet partitions"
+        duration = "60s"
+        brokers = 3
+        compare = "kafka-4.4"
+        topic = [{ name = "orders", partitions = 600, replication.factor = 3 }]
+        producer = [{ name = "app", rate = "200/s", partition = "round-robin" }]
+        consumer = [{ name = "reader", rate = "400/s" }]
+        "#,
+    );
+
+    let replay = "isrlab replay quiet.toml --strict --no-files";
+    lab.run_line(replay).code(0);
+    lab.run_line(&format!("{replay} --set consumer.reader.rate=150/s"))
+        .code(3)
+        .out_has("falling behind");
+}

@@ -359,9 +359,10 @@ impl<'a> Narrator<'a> {
                 broker,
                 reason,
             } => {
-                // Brokers also report this for a replica without records.
+                // A follower that skips to its leader's log start offset reports this even if its log was empty.
                 let appends = self.appends.entry((partition, broker)).or_default();
-                if appends.extract_if(.., |it| it.at <= at).count() > 0 {
+                let has_appended = appends.extract_if(.., |append| append.at <= at).count() > 0;
+                if has_appended || !matches!(reason, Removal::Truncation(_)) {
                     let verb = if reason == Removal::DiskLoss {
                         "loses"
                     } else {

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use isrlab_runner::layout::Layout;
 use isrlab_runner::shrink::Shrunk;
-use isrlab_runner::{Check, Finding, RunError, Violation, simulate};
+use isrlab_runner::{Check, CheckId, Finding, RunError, Violation, simulate};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Change, PartitionIndex};
@@ -140,6 +140,17 @@ impl Story {
         });
         wrapped.join("\n\n") + "\n"
     }
+}
+
+/// Whether the story of a check is about records, so that it needs a log [with writes](RunLog::with_writes).
+pub fn needs_writes(check: &Check) -> bool {
+    let concerns_records = match check.id {
+        CheckId::Property(property) => property.concerns_records(),
+        // An invariant can read offsets, and whether logs differ.
+        CheckId::Invariant(_) => true,
+        _ => false,
+    };
+    check.violation.is_some() && concerns_records
 }
 
 /// Returns the partition in the `of` of a failed expectation.

@@ -50,6 +50,7 @@ macro_rules! properties {
         name: $name:literal,
         sentence: $sentence:literal,
         premise: $premise:literal,
+        concerns_records: $concerns_records:literal,
         applies: $applies:expr,
     })*) => {
         /// A guarantee of Kafka, or a self-check of isrlab. A model that checks the same uses the same name.
@@ -77,6 +78,11 @@ macro_rules! properties {
                 match self { $(Property::$variant => $premise,)* }
             }
 
+            /// Whether the appends and retries of single records can help to explain a violation.
+            pub const fn concerns_records(self) -> bool {
+                match self { $(Property::$variant => $concerns_records,)* }
+            }
+
             /// Whether the cluster promises it. Results list it as "not tested" only in that case.
             #[inline(always)]
             pub fn applies(self, subject: &Subject<'_>) -> bool {
@@ -97,60 +103,70 @@ properties! {
         name: "committed-is-kept",
         sentence: "no acknowledged record is lost",
         premise: "a record is acknowledged",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee ReadIsKept {
         name: "read-consistent",
         sentence: "no record that a consumer has read is lost",
         premise: "a record is read",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee NoDuplicates {
         name: "no-duplicates",
         sentence: "no record of an idempotent producer is in a log twice",
         premise: "an idempotent producer writes",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee NoReordering {
         name: "no-reordering",
         sentence: "the records of an idempotent producer are appended in order",
         premise: "an idempotent producer writes",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee LogsAgree {
         name: "no-divergence",
         sentence: "two replicas have the same records below the high watermarks of both",
         premise: "two replicas have committed records",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee Recovers {
         name: "recovers",
         sentence: "after the last fault, every partition commits records, with a full ISR and no open reassignment",
         premise: "a fault has ended",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee CandidatesComplete {
         name: "candidates-complete",
         sentence: "each serving broker in the ISR or the ELR has every committed record",
         premise: "a record with acks=all is committed",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee HighWatermarkMonotonic {
         name: "high-watermark-holds",
         sentence: "the high watermark never falls under one leader",
         premise: "a leader has committed a record",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee HighWatermarkWithinIsr {
         name: "high-watermark-within-isr",
         sentence: "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows",
         premise: "the high watermark rises, or a replica joins the ISR",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee HighWatermarkAdvances {
         name: "high-watermark-advances",
         sentence: "the high watermark waits only for ISR members, proposed members and recently caught-up followers",
         premise: "a leader with enough members appends, or a follower advances",
+        concerns_records: true,
         // A custom rule decides which followers the high watermark waits for.
         applies: |it| it.profile.custom.is_none(),
     }
@@ -158,6 +174,7 @@ properties! {
         name: "truncation-keeps-prefix",
         sentence: "a follower that truncates keeps the records that it shares with its leader",
         premise: "a follower truncates its log",
+        concerns_records: true,
         // Before KIP-320 a follower can fall back to its own high watermark.
         applies: |it| it.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced,
     }
@@ -165,66 +182,77 @@ properties! {
         name: "current-partition-epoch",
         sentence: "the controller accepts an ISR change only at its current partition epoch",
         premise: "a leader changes its ISR",
+        concerns_records: false,
         applies: |_| true,
     }
     Guarantee LogEndMonotonic {
         name: "log-end-holds",
         sentence: "the log end offset never falls under one leader",
         premise: "a leader has a record",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee AcknowledgedIsCommitted {
         name: "acked-by-isr",
         sentence: "a record with acks=all is acknowledged only after it is committed",
         premise: "a record is acknowledged with acks=all",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee AppendNeedsMinIsr {
         name: "append-needs-min-isr",
         sentence: "a leader appends nothing with acks=all while its ISR is below min.insync.replicas, as far as it knows",
         premise: "a leader appends with acks=all",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee RetentionKeepsUncommitted {
         name: "retention-keeps-uncommitted",
         sentence: "retention never moves a leader's log start offset past its high watermark",
         premise: "retention deletes records of a leader",
+        concerns_records: true,
         applies: |subject| subject.has_retention && subject.profile.retention_keeps_uncommitted,
     }
     Guarantee IsrContainsLeader {
         name: "isr-contains-leader",
         sentence: "the ISR contains the leader",
         premise: "the partition has a leader",
+        concerns_records: false,
         applies: |_| true,
     }
     Guarantee IsrWithinReplicas {
         name: "isr-within-replicas",
         sentence: "only replicas of the partition join its ISR",
         premise: "a leader or the controller sets the ISR",
+        concerns_records: false,
         applies: |_| true,
     }
     Guarantee OneLeaderPerEpoch {
         name: "one-leader-per-epoch",
         sentence: "only one broker leads a partition in each leader epoch",
         premise: "a broker begins a leader epoch",
+        concerns_records: false,
         applies: |_| true,
     }
     Guarantee FencedNotInIsr {
         name: "fenced-not-in-isr",
         sentence: "no fenced broker is in the ISR, unless it is the last member",
         premise: "the controller changes a partition",
+        concerns_records: false,
         applies: |it| !it.profile.controller.has_zookeeper(),
     }
     Guarantee IsrAndElrDisjoint {
         name: "isr-and-elr-apart",
         sentence: "no broker is both in the ISR and among the eligible leader replicas",
         premise: "a partition has eligible leader replicas",
+        concerns_records: false,
         applies: |it| matches!(it.profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas),
     }
     Guarantee StaysInIsr {
         name: "stays-in-isr",
         sentence: "a leader never removes a follower that keeps up, except just after an election",
         premise: "the leader looks for slow followers while one keeps up",
+        concerns_records: false,
         // Before KIP-16 a burst of records removes a follower on purpose.
         applies: |it| it.profile.isr_profile != IsrProfile::MaxMessages || it.profile.custom.is_some(),
     }
@@ -232,18 +260,21 @@ properties! {
         name: "new-leader-keeps-isr",
         sentence: "a new leader keeps a follower that was in the ISR at the election and keeps up",
         premise: "the leader looks for slow followers while a member has kept up since the election",
+        concerns_records: false,
         applies: |subject| subject.profile.new_leader_reset.counts_members_as_caught_up(),
     }
     Guarantee G1 {
         name: "g1",
         sentence: "each ISR member had all committed records at some time in the last replica.lag.time.max.ms",
         premise: "a follower is in the ISR, and a record is committed",
+        concerns_records: true,
         applies: |_| true,
     }
     Guarantee LeavesInTime {
         name: "leaves-in-time",
         sentence: "when the leader looks for slow followers, it removes each that has lacked a record for longer than replica.lag.time.max.ms",
         premise: "an ISR member lacks a record for longer than replica.lag.time.max.ms",
+        concerns_records: false,
         // Other rules, and KIP-501, keep such a follower on purpose.
         applies: |it| it.profile.custom.is_none()
             && !matches!(it.profile.isr_profile, IsrProfile::MaxMessages | IsrProfile::Proposed4485)
@@ -253,150 +284,175 @@ properties! {
         name: "reassigned-in-sync",
         sentence: "a reassignment completes only with its added replicas in the ISR",
         premise: "a reassignment adds a replica and completes",
+        concerns_records: false,
         applies: |it| it.has_reassignment,
     }
     Guarantee ReassignedToTarget {
         name: "reassigned-to-target",
         sentence: "a reassignment ends with its latest target, and a cancellation restores the original replicas",
         premise: "a reassignment completes or is cancelled",
+        concerns_records: false,
         applies: |subject| subject.has_reassignment,
     }
     Guarantee RetryIsRecognised {
         name: "retry-is-recognised",
         sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
         premise: "a leader gets a batch that it already has",
+        concerns_records: true,
         applies: |it| it.profile.keeps_five_batches,
     }
     Guarantee LagNeverUnderstated {
         name: "never-understated",
         sentence: "when it is computed, the lag (0 if negative) is at least the backlog, apart from records that have just arrived",
         premise: "a lag is reported",
+        concerns_records: false,
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagNeverOverstated {
         name: "never-overstated",
         sentence: "a mirror's lag is at most the backlog when its inputs were read",
         premise: "a lag is reported",
+        concerns_records: false,
         applies: |it| it.has_mirror,
     }
     Guarantee LagNeverNegative {
         name: "never-negative",
         sentence: "the lag is at least 0",
         premise: "a lag is reported",
+        concerns_records: false,
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagMonotone {
         name: "monotone",
         sentence: "without new records, the lag never rises",
         premise: "a lag is reported while no record arrives",
+        concerns_records: false,
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagRiseIsReal {
         name: "rise-is-real",
         sentence: "without new records, the lag rises only if the backlog rose",
         premise: "a lag is reported while no record arrives",
+        concerns_records: false,
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee LagReachesZero {
         name: "reaches-zero",
         sentence: "the lag becomes 0 when the backlog is gone",
         premise: "the backlog is gone",
+        concerns_records: false,
         applies: |it| it.has_mirror || it.has_share_group,
     }
     Guarantee CommitsAcknowledged {
         name: "commits-acknowledged",
         sentence: "a mirror saves an offset only after the target has acknowledged all records up to it",
         premise: "a task has an offset to commit",
+        concerns_records: true,
         applies: |it| it.has_mirror,
     }
     Guarantee LagExact {
         name: "exact",
         sentence: "with no write in flight, a share group's new lag equals its backlog",
         premise: "a lag is reported with no write in flight",
+        concerns_records: false,
         applies: |it| it.has_share_group,
     }
     Guarantee StartOffsetNeverBack {
         name: "start-offset-never-back",
         sentence: "only an offset reset lowers the start offset of a share group's leader",
         premise: "the start offset moves",
+        concerns_records: false,
         applies: |it| it.has_share_group,
     }
     Guarantee NoRecordSkipped {
         name: "no-record-lost",
         sentence: "the leader of a share group skips no unfinished record",
         premise: "a record is in flight",
+        concerns_records: true,
         applies: |it| it.has_share_group,
     }
     Guarantee AcquiredUntilExpiry {
         name: "acquired-until-expiry",
         sentence: "every acquired record of a share group has a running lock",
         premise: "a record is acquired",
+        concerns_records: true,
         applies: |it| it.has_share_group,
     }
     Guarantee WithinDeliveryLimit {
         name: "within-delivery-limit",
         sentence: "no record of a share group is delivered more often than the limit, apart from forgotten deliveries",
         premise: "a record is delivered",
+        concerns_records: true,
         applies: |subject| subject.has_share_group,
     }
     Guarantee SkipsDeleted {
         name: "skips-deleted",
         sentence: "the leader of a share group never waits for a record that it knows is deleted",
         premise: "records were deleted",
+        concerns_records: true,
         applies: |it| it.has_share_group,
     }
     Guarantee CreateTimeWithinLimits {
         name: "create-time-within-limits",
         sentence: "a stored CreateTime was within the limits, or the record has none (from 0.11 on)",
         premise: "a CreateTime is stored",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     Guarantee ValidIsAccepted {
         name: "valid-is-accepted",
         sentence: "a batch with valid timestamps is never rejected for them",
         premise: "a batch has only valid timestamps",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     Guarantee RejectedLeavesLog {
         name: "rejected-leaves-log",
         sentence: "a rejected batch leaves the log as it was",
         premise: "a batch is rejected for its timestamps",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     Guarantee WholeBatch {
         name: "whole-batch-or-nothing",
         sentence: "a batch is stored whole and in order, or not at all",
         premise: "a batch's timestamps are accepted",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     Guarantee RecordTime {
         name: "record-time",
         sentence: "a record has its producer's CreateTime, or its leader's LogAppendTime",
         premise: "a batch's timestamps are accepted",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     Guarantee BatchTime {
         name: "batch-time",
         sentence: "a batch has its largest time (proposed-3026's CreateTime wrapper: −1)",
         premise: "a batch's timestamps are accepted",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     Guarantee LogAppendTimeMonotonic {
         name: "log-append-time-holds",
         sentence: "LogAppendTime never falls under one leader",
         premise: "one leader stores two LogAppendTimes",
+        concerns_records: true,
         applies: |it| it.has_timestamps,
     }
     SelfCheck TimeMonotonic {
         name: "time-moves-forward",
         sentence: "events happen in the order of their times",
         premise: "an event happens",
+        concerns_records: true,
         applies: |_| true,
     }
     SelfCheck HistoryIsConsistent {
         name: "history-adds-up",
         sentence: "every record has exactly one outcome, and the final logs match the events",
         premise: "the run ends",
+        concerns_records: true,
         applies: |_| true,
     }
 }

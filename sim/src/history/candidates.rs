@@ -25,12 +25,14 @@ impl HistoryChecker {
     pub(super) fn check_candidates(&mut self) {
         self.doubted.sort_unstable();
         self.doubted.dedup();
-        for partition in std::mem::take(&mut self.doubted) {
+        for index in 0..self.doubted.len() {
+            let partition = self.doubted[index];
             let candidates = self.partitions[partition].replicas.candidates;
             for slot in candidates.serving.iter() {
                 self.check_candidate(partition, slot);
             }
         }
+        self.doubted.clear();
     }
 
     fn check_candidate(&mut self, partition: PartitionIndex, slot: ReplicaSlot) {

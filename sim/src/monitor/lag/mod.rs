@@ -4,6 +4,7 @@
 //! for a reader that sends no request, and no peak falls between two samples.
 
 mod backlog;
+mod consumer;
 mod deliveries;
 mod excuses;
 mod extremes;
@@ -14,6 +15,7 @@ mod unprocessed;
 
 use std::collections::BTreeSet;
 
+use self::consumer::ConsumerRecord;
 use self::extremes::Extremes;
 use self::mirror::MirrorRecord;
 use self::share::ShareRecord;
@@ -28,7 +30,7 @@ use crate::protocol::formula::{Formula, ReaderKind};
 use crate::protocol::node::{Consumer, NodeEvent};
 use crate::protocol::share::{OffsetRange, SharePartition, ShareState};
 use crate::spec::ClusterSpec;
-use crate::summary::{Backlog, FormulaViolation};
+use crate::summary::FormulaViolation;
 
 /// Read access to the consumers and share groups.
 pub(crate) struct Readers<'a, 'b> {
@@ -68,7 +70,7 @@ pub(super) struct Lags {
     /// By partition; empty if the cluster has no reader.
     readers: Vec<Vec<Reader>>,
     /// The backlog of each consumer, without those of mirrors.
-    consumers: Vec<Backlog>,
+    consumers: Vec<ConsumerRecord>,
     mirrors: Vec<Backlogs<MirrorRecord>>,
     share_groups: Vec<Backlogs<ShareRecord>>,
     /// The partitions in which the current event may have raised the lag of a follower.
@@ -96,9 +98,10 @@ impl Lags {
         };
         // The consumers of mirrors come last.
         let consumers = &spec.consumers[..spec.consumers.len() - spec.lag.tasks()];
-        lags.consumers = vec![Backlog::default(); consumers.len()];
         for (index, consumer) in consumers.iter().enumerate() {
-            for partition in spec.select_partitions(consumer.topic, consumer.partition) {
+            let selected = spec.select_partitions(consumer.topic, consumer.partition);
+            lags.consumers.push(ConsumerRecord::new(selected.clone()));
+            for partition in selected {
                 add(PartitionIndex(partition), Reader::Consumer(index));
             }
         }
@@ -292,7 +295,8 @@ impl Monitor {
                 let reader = lags.readers[partition][index];
                 let lag = lags.backlog(reader, partition, view, readers, now);
                 match reader {
-                    Reader::Consumer(_) => {
+                    Reader::Consumer(index) => {
+                        lags.consumers[index].activate(partition);
                         stats.consumers.lag_max = stats.consumers.lag_max.max(lag)
                     }
                     Reader::Mirror(id) => lags.mirrors[id.reader]
@@ -319,27 +323,19 @@ impl Monitor {
             .iter()
             .zip(consumers)
             .zip(&mut self.lags.consumers);
-        for ((own, consumer), backlog) in all.filter(|((own, _), _)| own.start <= now) {
-            let (mut records, mut committed) = (consumer.unprocessed(now), 0);
-            for partition in spec
-                .select_partitions(own.topic, own.partition)
-                .map(PartitionIndex)
-            {
-                records += consumer.lag(partition, view.committed(partition), now);
-                committed += view.committed(partition).end;
-            }
+        for ((own, consumer), record) in all.filter(|((own, _), _)| own.start <= now) {
             let cycle = own.client.consumer.fetch_max_wait + own.record_time;
-            backlog.record_consumer(now, records, committed, cycle);
+            record.sample(consumer, view, cycle, now);
         }
     }
 
-    /// Names the first reader that is [falling behind](Backlog::is_falling_behind).
+    /// Names the first reader that is [falling behind](crate::summary::Backlog::is_falling_behind).
     pub(crate) fn reader_falling_behind(&self, spec: &ClusterSpec) -> Option<String> {
         if let Some(index) = self
             .lags
             .consumers
             .iter()
-            .position(Backlog::is_falling_behind)
+            .position(|record| record.backlog.is_falling_behind())
         {
             return Some(format!("consumer {}", spec.consumers[index].name));
         }
