@@ -7,8 +7,8 @@ use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
 use crate::file::ScenarioFile;
+use crate::import::DEPLOYMENT_NAMES;
 use crate::kafka;
-use crate::properties::DEPLOYMENT_NAMES;
 use crate::schema::SchemaNode;
 use crate::suggest::{did_you_mean, excerpt};
 

@@ -4,7 +4,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use crate::diagnostic::LoadError;
-use crate::properties::{looks_like_settings, looks_like_yaml};
+use crate::import::{looks_like_settings, looks_like_yaml};
 use crate::schema::SchemaNode;
 
 /// Number of bytes at the start of a file that decide its kind.

@@ -9,11 +9,11 @@ use itertools::Itertools;
 use crate::build::range_notes;
 use crate::build::supported::{has_effect, has_setting};
 use crate::file::{Mirror, ScenarioFile, Settings};
-use crate::layer::{Layer, LayerKind};
-use crate::many_sends;
-use crate::properties::{
+use crate::import::{
     CLIENTS, UNPLACED, UnusedSetting, client_names, concerns_replication, profile_names,
 };
+use crate::layer::{Layer, LayerKind};
+use crate::many_sends;
 use crate::scenario::Scenario;
 use crate::schema::{SchemaNode, literal_default};
 use crate::sweep::Axis;

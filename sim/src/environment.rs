@@ -11,7 +11,7 @@ use crate::hardware::network::{Envelope, MessageId, Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::monitor::{Monitor, Reporter};
 use crate::protocol::controller::kraft::ControllerError;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{
     self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
     Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal, Timer,
@@ -150,7 +150,7 @@ impl Environment {
     }
 
     /// The operating system closes the connections of a process that has ended.
-    fn on_stopped(&mut self, broker: BrokerId, observer: &mut dyn Observer) {
+    fn on_stopped(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
         let fetchers = self
             .network
             .links()
@@ -213,7 +213,7 @@ impl NodeEffects<'_> {
         let broker = if let NodeId::Broker(broker) = self.node {
             broker
         } else {
-            BrokerId(0)
+            BrokerIndex(0)
         };
         let out = &mut Reporter {
             config: self.config,
@@ -280,7 +280,7 @@ impl NodeEffects<'_> {
         self.environment.scheduler.now()
     }
 
-    fn broker(&self) -> BrokerId {
+    fn broker(&self) -> BrokerIndex {
         let NodeId::Broker(broker) = self.node else {
             unreachable!("only brokers have machines")
         };
@@ -327,7 +327,7 @@ impl Effects for NodeEffects<'_> {
         self.environment.monitor.interest.idle_fetches
     }
 
-    fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation) {
+    fn connect(&mut self, leader: BrokerIndex, number: u32) -> (ConnectionId, Generation) {
         self.environment
             .network
             .connect(self.broker(), leader, number)

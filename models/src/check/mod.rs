@@ -1,6 +1,6 @@
 //! The pipeline that all checks share.
 //!
-//! [`Check::run`] builds the models that a [`Request`] describes, searches each, compares the results with the tables
+//! [`ModelCheck::run`] builds the models that a [`Request`] describes, searches each, compares the results with the tables
 //! in `models/expected`, and returns [`Results`].
 
 pub(crate) mod budget;
@@ -26,7 +26,7 @@ use crate::replay::{Replay, ReplayError};
 
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
-pub struct Check {
+pub struct ModelCheck {
     /// The subcommand of `isrlab check`.
     pub name: &'static str,
     /// Whether its counterexamples can become scenarios for the simulator.
@@ -51,10 +51,10 @@ pub(crate) enum Models {
     Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
 }
 
-/// The input of [`Check::run`].
+/// The input of [`ModelCheck::run`].
 #[derive(Clone, Debug, Default)]
 pub struct Request {
-    /// The values of [`Check::parameters`].
+    /// The values of [`ModelCheck::parameters`].
     pub values: Values,
     /// `None` uses all cores. No result depends on it.
     pub threads: Option<usize>,
@@ -138,7 +138,7 @@ impl Request {
     }
 }
 
-impl Check {
+impl ModelCheck {
     /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
     ///
     /// # Errors

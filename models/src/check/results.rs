@@ -22,7 +22,7 @@ use crate::replay::ReplayError;
 /// The evidence of a cell with [`Cell::is_unconfirmed`].
 const UNCONFIRMED: &str = "a possible violation is not confirmed";
 
-/// The output of [`Check::run`](super::Check::run). It contains nothing that depends on the clock.
+/// The output of [`ModelCheck::run`](super::ModelCheck::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
 pub struct Results {
     /// The name of the check.

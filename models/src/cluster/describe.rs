@@ -2,7 +2,7 @@
 
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
 use isrlab_sim::protocol::properties::Property::CandidatesComplete;
 use itertools::Itertools;
@@ -99,7 +99,7 @@ impl Describe for Cluster {
     }
 
     fn participants(&self) -> Vec<String> {
-        let brokers = (0..self.bounds.brokers.into()).map(BrokerId).map(broker);
+        let brokers = (0..self.bounds.brokers.into()).map(BrokerIndex).map(broker);
         ["client", "controller"]
             .map(String::from)
             .into_iter()
@@ -108,7 +108,7 @@ impl Describe for Cluster {
     }
 
     fn message(&self, action: &Action) -> Option<(usize, usize)> {
-        let column = |node: Option<BrokerId>| node.map_or(1, |id| id.index() + 2);
+        let column = |node: Option<BrokerIndex>| node.map_or(1, |id| id.index() + 2);
         let node = column(action.step.node());
         Some(match action.step {
             Step::Deliver(lane) => lane.ends().map(column).into(),
@@ -247,7 +247,7 @@ fn partition_and_logs(state: &State) -> [String; 2] {
     ]
 }
 
-fn process(state: &State, id: BrokerId) -> &'static str {
+fn process(state: &State, id: BrokerIndex) -> &'static str {
     match &state.nodes.brokers[id.index()] {
         _ if state.nodes.is_up(id) => "up",
         _ if state.halted.contains(id.index()) => "halted",
@@ -258,7 +258,7 @@ fn process(state: &State, id: BrokerId) -> &'static str {
     }
 }
 
-fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
+fn broker_variables(state: &State, id: BrokerIndex) -> [Variable; 4] {
     let replica = state.nodes.brokers[id.index()].replica(REPLICA);
     let leader = replica.state();
     let role = match replica.leader_epoch() {
@@ -287,7 +287,7 @@ fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
         .find_map(|(number, record)| {
             let problem = match guarantee.violation {
                 _ if guarantee.info.name == CandidatesComplete.name() && record.is_guaranteed() => {
-                    let id = BrokerId(view.incomplete_candidate(record.id)? as u16);
+                    let id = BrokerIndex(view.incomplete_candidate(record.id)? as u16);
                     let condition = if state.nodes.partition().replicas.contains(&id) {
                         ""
                     } else {

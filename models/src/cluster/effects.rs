@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{
@@ -29,8 +29,8 @@ pub(crate) enum Effect {
     Appended(RecordId, u8),
     /// A leader has acknowledged the record with this index.
     Acknowledged(usize),
-    Stopped(BrokerId),
-    Halted(BrokerId),
+    Stopped(BrokerIndex),
+    Halted(BrokerIndex),
     Held(PropertySet),
     Violated(Property),
     WroteZooKeeper,
@@ -39,7 +39,7 @@ pub(crate) enum Effect {
 pub(crate) struct Recorder<'a> {
     config: &'a Config,
     /// The node whose handler runs. `None` is the controller.
-    node: Option<BrokerId>,
+    node: Option<BrokerIndex>,
     races: &'a mut Choices,
     /// A copy of the controller, if the broker writes its ISRs there.
     pub zookeeper: Option<ControllerNode>,
@@ -49,7 +49,11 @@ pub(crate) struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    pub(crate) fn new(config: &'a Config, node: Option<BrokerId>, races: &'a mut Choices) -> Self {
+    pub(crate) fn new(
+        config: &'a Config,
+        node: Option<BrokerIndex>,
+        races: &'a mut Choices,
+    ) -> Self {
         Recorder {
             config,
             node,
@@ -69,7 +73,7 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    fn broker(&self) -> BrokerId {
+    fn broker(&self) -> BrokerIndex {
         self.node.expect("only brokers fetch and write ISRs")
     }
 
@@ -122,7 +126,7 @@ impl Effects for Recorder<'_> {
         });
     }
 
-    fn connect(&mut self, leader: BrokerId, _: u32) -> (ConnectionId, Generation) {
+    fn connect(&mut self, leader: BrokerIndex, _: u32) -> (ConnectionId, Generation) {
         (
             Lane::fetch(self.broker(), leader).link(),
             Generation::default(),

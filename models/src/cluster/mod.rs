@@ -31,7 +31,7 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
-use crate::check::{Check, Glossary, Models, Results, StateSpace, summary};
+use crate::check::{Glossary, ModelCheck, Models, Results, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 use bounds::Bounds;
@@ -52,7 +52,7 @@ const STOPPED_AT_BUG: &str = "A search stops once it has shown its known bug, so
 const ALLOWED_LOSS: &str =
     "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
-pub(crate) static CHECK: Check = Check {
+pub(crate) static CHECK: ModelCheck = ModelCheck {
     name: "cluster",
     has_scenarios: true,
     alias: None,

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use ahash::HashMap;
 use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{Body, Broker};
 use isrlab_sim::protocol::properties::PropertySet;
@@ -169,7 +169,7 @@ impl Cluster {
     fn add_broker_steps(
         &self,
         state: &State,
-        id: BrokerId,
+        id: BrokerIndex,
         broker: &Broker,
         steps: &mut Vec<Step>,
     ) {
@@ -182,7 +182,7 @@ impl Cluster {
             }
             steps.extend(leader.follower_slots().map(|slot| Step::LagTimeout {
                 leader: id,
-                follower: BrokerId(slot as u16),
+                follower: BrokerIndex(slot as u16),
             }));
         }
         if broker.awaits_alter_response() {

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use ahash::HashMap;
 use isrlab_sim::protocol::client::{Leader, RequestKind, VersionedLeaders};
 use isrlab_sim::protocol::controller::kraft::PartitionState;
-use isrlab_sim::protocol::controller::{BrokerId, Controller, PartitionIndex};
+use isrlab_sim::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
 use isrlab_sim::protocol::node::broker::{BrokerTimer, Disk};
 use isrlab_sim::protocol::node::{
     Arena, Body, Broker, CLOCK_AT_START_MS, Config, ConnectionId, Context, ControllerNode,
@@ -66,12 +66,14 @@ impl Nodes {
             .expect("it is never deleted")
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (BrokerId, &Broker)> {
-        (0..).map(BrokerId).zip(self.brokers.iter().map(|it| &**it))
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (BrokerIndex, &Broker)> {
+        (0..)
+            .map(BrokerIndex)
+            .zip(self.brokers.iter().map(|it| &**it))
     }
 
     /// Whether a broker serves clients, and may lead.
-    pub(crate) fn is_up(&self, id: BrokerId) -> bool {
+    pub(crate) fn is_up(&self, id: BrokerIndex) -> bool {
         let broker = &self.brokers[id.index()];
         broker.is_serving() && !broker.is_stopping() && self.controller().active_epoch(id).is_some()
     }
@@ -114,7 +116,7 @@ pub(crate) enum Input {
 
 impl Input {
     /// `None` is the controller.
-    pub(crate) fn node(&self) -> Option<BrokerId> {
+    pub(crate) fn node(&self) -> Option<BrokerIndex> {
         match self {
             Input::Step(step) => step.node(),
             Input::Message(lane, _) => lane.ends()[1],
@@ -126,7 +128,7 @@ impl Input {
 /// The new nodes and the effects of one call.
 #[derive(PartialEq)]
 pub(crate) struct Outcome {
-    broker: Option<(BrokerId, Shared<Broker>, Shared<Logs>)>,
+    broker: Option<(BrokerIndex, Shared<Broker>, Shared<Logs>)>,
     controller: Option<Shared<ControllerNode>>,
     pub effects: Vec<Effect>,
 }
@@ -144,7 +146,7 @@ impl Handlers {
     pub(crate) fn new(bounds: &Bounds) -> Self {
         let profile = bounds.profile.clone();
         let host = |id| Host {
-            broker: BrokerId(id),
+            broker: BrokerIndex(id),
             replica: REPLICA,
         };
         let partition = PartitionConfig {
@@ -203,7 +205,7 @@ impl Handlers {
             let mut broker = Broker::running(id, vec![replica], &epochs, offset);
             if (1..replicas).contains(&id.index()) {
                 let mut recorder = Recorder::new(config, Some(id), &mut races);
-                broker.assign_fetcher(REPLICA, BrokerId(0), &mut recorder.context(&mut arena));
+                broker.assign_fetcher(REPLICA, BrokerIndex(0), &mut recorder.context(&mut arena));
             }
             controller.expect_metadata_fetch(id, offset);
             Shared::new(broker)
@@ -248,7 +250,7 @@ impl Handlers {
     fn call_broker(
         &self,
         nodes: &Nodes,
-        id: BrokerId,
+        id: BrokerIndex,
         input: &Input,
         mut recorder: Recorder<'_>,
     ) -> Outcome {

@@ -11,7 +11,7 @@ use isrlab_scenarios::file::{BrokerRef, Duration, Expect, Fault, FaultKind, Scen
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::NoObserver;
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::properties::Property;
@@ -97,7 +97,7 @@ impl Timeline {
     fn add(
         &mut self,
         kind: FaultKind,
-        broker: Option<BrokerId>,
+        broker: Option<BrokerIndex>,
         ended_by: Option<Step>,
     ) -> &mut Fault {
         let fault = Fault {

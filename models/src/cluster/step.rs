@@ -3,7 +3,7 @@
 use std::fmt;
 
 use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use isrlab_sim::protocol::node::{Body, ConnectionId, Generation};
 use itertools::Itertools;
@@ -20,7 +20,7 @@ pub(crate) enum Channel {
     AlterPartition(Generation),
     Metadata,
     /// Fetches and offset queries to this leader.
-    Fetch(BrokerId),
+    Fetch(BrokerIndex),
     /// Registrations and heartbeats.
     Session,
 }
@@ -29,13 +29,13 @@ pub(crate) enum Channel {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Lane {
     pub(crate) channel: Channel,
-    pub(crate) client: BrokerId,
+    pub(crate) client: BrokerIndex,
     pub(crate) is_request: bool,
 }
 
 impl Lane {
     /// Returns the lane of a follower's requests to its leader.
-    pub(crate) fn fetch(follower: BrokerId, leader: BrokerId) -> Self {
+    pub(crate) fn fetch(follower: BrokerIndex, leader: BrokerIndex) -> Self {
         Lane {
             channel: Channel::Fetch(leader),
             client: follower,
@@ -45,7 +45,7 @@ impl Lane {
 
     /// Returns the lane of a message on a link below [`FIRST_PRODUCER_LINK`].
     pub(crate) fn of(link: ConnectionId, is_request: bool, body: &Body) -> Self {
-        let broker = BrokerId((link.index() % BROKERS_MAX) as u16);
+        let broker = BrokerIndex((link.index() % BROKERS_MAX) as u16);
         let channel = match body {
             _ if link.index() >= BROKERS_MAX => {
                 return Lane {
@@ -77,7 +77,7 @@ impl Lane {
     }
 
     /// `None` is the controller.
-    pub(crate) fn server(self) -> Option<BrokerId> {
+    pub(crate) fn server(self) -> Option<BrokerIndex> {
         match self.channel {
             Channel::Fetch(leader) => Some(leader),
             _ => None,
@@ -85,7 +85,7 @@ impl Lane {
     }
 
     /// Returns the sender and the receiver. `None` is the controller.
-    pub(crate) fn ends(self) -> [Option<BrokerId>; 2] {
+    pub(crate) fn ends(self) -> [Option<BrokerIndex>; 2] {
         if self.is_request {
             [Some(self.client), self.server()]
         } else {
@@ -108,12 +108,12 @@ impl Lane {
 }
 
 /// Returns the client of a link between two brokers.
-pub(crate) fn follower_of(link: ConnectionId) -> BrokerId {
-    BrokerId((link.index() / BROKERS_MAX - 1) as u16)
+pub(crate) fn follower_of(link: ConnectionId) -> BrokerIndex {
+    BrokerIndex((link.index() / BROKERS_MAX - 1) as u16)
 }
 
 /// Returns the `broker.id`, which counts from 1.
-pub(crate) fn number(broker: BrokerId) -> u16 {
+pub(crate) fn number(broker: BrokerIndex) -> u16 {
     broker.0 + 1
 }
 
@@ -132,28 +132,28 @@ pub(crate) fn number(broker: BrokerId) -> u16 {
 #[strum(serialize_all = "kebab-case")]
 pub(crate) enum Step {
     /// A producer sends the record with this index.
-    Produce(BrokerId, u8),
+    Produce(BrokerIndex, u8),
     /// The session of a running process expires.
-    Fence(BrokerId),
-    Crash(BrokerId),
-    LoseDisk(BrokerId),
-    ShutDown(BrokerId),
+    Fence(BrokerIndex),
+    Crash(BrokerIndex),
+    LoseDisk(BrokerIndex),
+    ShutDown(BrokerIndex),
     LagTimeout {
-        leader: BrokerId,
-        follower: BrokerId,
+        leader: BrokerIndex,
+        follower: BrokerIndex,
     },
     /// An AlterPartition request gets no response within `controller.socket.timeout.ms`.
-    ProposalTimeout(BrokerId),
-    Elect(BrokerId),
+    ProposalTimeout(BrokerIndex),
+    Elect(BrokerIndex),
     Reassign(ReplicaSet),
     Cancel,
     MinIsr(u8),
     /// The first message of a lane arrives late.
     Deliver(Lane),
-    Timer(BrokerId, BrokerTimer),
+    Timer(BrokerIndex, BrokerTimer),
     /// The session of a process that has ended expires.
-    Expire(BrokerId),
-    Start(BrokerId),
+    Expire(BrokerIndex),
+    Start(BrokerIndex),
 }
 
 impl Step {
@@ -173,7 +173,7 @@ impl Step {
     }
 
     /// Returns the node that handles it. `None` is the controller.
-    pub(crate) fn node(self) -> Option<BrokerId> {
+    pub(crate) fn node(self) -> Option<BrokerIndex> {
         match self {
             Step::Produce(id, _)
             | Step::Crash(id)
@@ -225,6 +225,6 @@ impl fmt::Display for Step {
 }
 
 /// In this model, a replica's slot is the index of its broker.
-pub(crate) fn brokers_of(slots: ReplicaSet) -> Vec<BrokerId> {
-    slots.iter().map(|slot| BrokerId(slot as u16)).collect()
+pub(crate) fn brokers_of(slots: ReplicaSet) -> Vec<BrokerIndex> {
+    slots.iter().map(|slot| BrokerIndex(slot as u16)).collect()
 }

@@ -1,7 +1,7 @@
 //! Sentences for a step and for all that follows from it.
 
 use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::controller::kraft::{LastKnownLeader, LeaderRecovery, PartitionState};
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
@@ -12,11 +12,11 @@ use super::nodes::{Input, REPLICA};
 use super::step::{Step, brokers_of, follower_of, number};
 use super::world::{Envelope, Moment, State};
 
-pub(crate) fn broker(id: BrokerId) -> String {
+pub(crate) fn broker(id: BrokerIndex) -> String {
     crate::text::broker(id.0)
 }
 
-fn list(ids: &[BrokerId]) -> String {
+fn list(ids: &[BrokerIndex]) -> String {
     format!(
         "{{{}}}",
         ids.iter().map(|&id| number(id)).sorted().format(", ")
@@ -46,7 +46,7 @@ pub(crate) fn assignment(partition: &PartitionState) -> String {
         + &unless_empty("removing", &partition.removing)
 }
 
-fn unless_empty(name: &str, ids: &[BrokerId]) -> String {
+fn unless_empty(name: &str, ids: &[BrokerIndex]) -> String {
     match ids {
         [] => String::new(),
         _ => format!(", {name} {}", list(ids)),
@@ -71,7 +71,7 @@ pub(crate) fn message(envelope: &Envelope) -> String {
 }
 
 /// Returns the numbers of the records in a broker's log, from 1.
-pub(crate) fn log(state: &State, id: BrokerId) -> Vec<u32> {
+pub(crate) fn log(state: &State, id: BrokerIndex) -> Vec<u32> {
     let view = state.nodes.view();
     let records = (1..).zip(&state.ledger.records);
     let stored = records.filter(|(_, it)| view.has(id.index(), it.id));
@@ -177,7 +177,7 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
     })
 }
 
-fn broker_changes(before: &State, after: &State, id: BrokerId) -> Vec<String> {
+fn broker_changes(before: &State, after: &State, id: BrokerIndex) -> Vec<String> {
     let [old, new] = [before, after].map(|it| it.nodes.brokers[id.index()].replica(REPLICA));
     let [old_log, new_log] = [before, after].map(|it| log(it, id));
     let was = old.state();

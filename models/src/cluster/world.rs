@@ -2,7 +2,7 @@
 
 use isrlab_checker::PropertyInfo;
 use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::node::{Body, Message};
 use isrlab_sim::protocol::properties::partition::PartitionView;
 use isrlab_sim::protocol::properties::{Property, PropertySet};
@@ -97,7 +97,7 @@ impl State {
     /// Without a budget, a message is only late in an endless exchange.
     pub(crate) fn is_healthy(&self) -> bool {
         let it = self.nodes.partition();
-        let has_committed = |leader: BrokerId| {
+        let has_committed = |leader: BrokerIndex| {
             let log = self.nodes.brokers[leader.index()].replica(REPLICA).log();
             log.high_watermark == log.log_end_offset
         };
@@ -291,7 +291,7 @@ impl Run<'_> {
     }
 
     /// Drops the messages of a process that has ended. Its ISR proposal can still arrive.
-    fn close_connections(&mut self, id: BrokerId) {
+    fn close_connections(&mut self, id: BrokerIndex) {
         self.state.in_flight.retain(|Envelope { lane, .. }| {
             (matches!(lane.channel, Channel::AlterPartition(_)) && lane.is_request)
                 || !lane.ends().contains(&Some(id))

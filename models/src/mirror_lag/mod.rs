@@ -11,7 +11,7 @@ use std::sync::Arc;
 use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_sim::protocol::mirror::MirrorFormula;
 
-use crate::check::{Check, Models};
+use crate::check::{ModelCheck, Models};
 use crate::error::CheckError;
 use crate::lag::{self, Fault, LagModel};
 use crate::parameter::{Parameter, Values};
@@ -25,7 +25,7 @@ pub use constants::{MirrorConstants, MirrorProfile};
 use model::MirrorAction;
 pub use model::MirrorLag;
 
-pub(crate) static CHECK: Check = Check {
+pub(crate) static CHECK: ModelCheck = ModelCheck {
     name: "mirror-lag",
     has_scenarios: false,
     alias: Some("kafka-14112"),

@@ -13,7 +13,7 @@
 //!
 //! We add an optional [`History`]: the records that a true leader ever committed.
 
-use crate::check::{Check, Models, StateSpace, summary};
+use crate::check::{ModelCheck, Models, StateSpace, summary};
 use crate::error::CheckError;
 use crate::parameter::{Parameter, Values};
 
@@ -35,7 +35,7 @@ pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 const ELECTIONS: &str = "The controller elects leaders from its own copy of the ISR, and numbers their terms (leader epochs). \
     Its messages (LeaderAndIsr) can be late, so a replaced leader may still act.";
 
-pub(crate) static CHECK: Check = Check {
+pub(crate) static CHECK: ModelCheck = ModelCheck {
     name: "replication",
     has_scenarios: false,
     alias: None,

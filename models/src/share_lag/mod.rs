@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use isrlab_sim::protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 
-use crate::check::{Check, Models};
+use crate::check::{ModelCheck, Models};
 use crate::error::CheckError;
 use crate::lag::{self, Fault, LagModel};
 use crate::parameter::{Parameter, Values};
@@ -27,7 +27,7 @@ mod steps;
 pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
 
-pub(crate) static CHECK: Check = Check {
+pub(crate) static CHECK: ModelCheck = ModelCheck {
     name: "share-lag",
     has_scenarios: false,
     alias: Some("kip-1226"),

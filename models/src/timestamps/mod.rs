@@ -8,7 +8,7 @@
 
 use isrlab_sim::protocol::timestamp::TimestampRules;
 
-use crate::check::{Check, Models, StateSpace};
+use crate::check::{ModelCheck, Models, StateSpace};
 use crate::parameter::Parameter;
 
 mod describe;
@@ -21,7 +21,7 @@ use model::{TimestampConstants, Timestamps};
 use profile::{CONDITIONS, DEFAULT_RULES};
 use summary::summarize;
 
-pub(crate) static CHECK: Check = Check {
+pub(crate) static CHECK: ModelCheck = ModelCheck {
     name: "timestamps",
     has_scenarios: false,
     alias: Some("kafka-3026"),

@@ -22,8 +22,8 @@ use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
 use crate::diagnostic::Problem;
+use crate::import::UnusedSetting;
 use crate::layer::LayerKind;
-use crate::properties::UnusedSetting;
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::excerpt;

@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-use crate::controller::BrokerId;
+use crate::controller::BrokerIndex;
 use crate::controller::kraft::ControllerError;
 use crate::node::{IsrAuthor, Removal};
 use crate::profile::Defect;
@@ -16,7 +16,7 @@ enum Tagged {
 }
 
 serialize_as! {
-    BrokerId: |id| Tagged::BrokerIndex(id.0);
+    BrokerIndex: |id| Tagged::BrokerIndex(id.0);
     ControllerError: |error| error.to_string();
     IsrAuthor: |author| match *author {
         IsrAuthor::Leader => "leader",

@@ -13,7 +13,7 @@ use crate::hardware::scheduled::Scheduled;
 use crate::protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, RequestKind, Shortage, StickyPartitioner, Timer,
 };
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{
     Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
@@ -213,7 +213,12 @@ impl Producer {
         self.take_callbacks();
     }
 
-    pub(crate) fn on_timer(&mut self, broker: BrokerId, timer: Timer, cx: &mut ClientContext<'_>) {
+    pub(crate) fn on_timer(
+        &mut self,
+        broker: BrokerIndex,
+        timer: Timer,
+        cx: &mut ClientContext<'_>,
+    ) {
         self.client
             .on_timer(timer, broker.index(), &mut self.sockets.effects(cx));
     }
@@ -221,7 +226,7 @@ impl Producer {
     #[inline(always)]
     pub(crate) fn on_message(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         message: Message,
         cx: &mut ClientContext<'_>,
     ) {
@@ -373,7 +378,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
         self.cx.schedule(
             at,
-            Scheduled::ProducerTimer(self.sockets.producer, BrokerId(broker as u16), timer),
+            Scheduled::ProducerTimer(self.sockets.producer, BrokerIndex(broker as u16), timer),
         );
     }
 

@@ -4,7 +4,7 @@
 
 use super::network::{Channel, MessageId, Network, Peer};
 use crate::protocol::client;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::broker::BrokerTimer;
 use crate::protocol::node::{Body, ConnectionId, Timer};
 
@@ -21,13 +21,13 @@ pub(crate) enum Scheduled {
     Timer(NodeId, Timer),
     /// An application passes records to this producer.
     Arrival(u32),
-    ProducerTimer(u32, BrokerId, client::Timer),
+    ProducerTimer(u32, BrokerIndex, client::Timer),
     /// The broker's periodic check for followers that are out of sync.
-    IsrCheck(BrokerId),
+    IsrCheck(BrokerIndex),
     /// After a pause, the overdue check reaches the broker's replica with this index.
-    LateCheck(BrokerId, u32),
+    LateCheck(BrokerIndex, u32),
     /// After a pause, the broker serves this link again.
-    Wake(BrokerId, ConnectionId),
+    Wake(BrokerIndex, ConnectionId),
     FaultStarts(u32),
     FaultEnds(u32),
     /// The operator of the fault with this index polls the cluster, or has waited long enough.
@@ -53,9 +53,9 @@ pub(crate) enum ShareEvent {
     /// The application of this member has worked or slept long enough.
     Member(u16),
     /// A partition may have records for the fetches that wait at a broker.
-    RetryFetches(BrokerId, PartitionIndex),
+    RetryFetches(BrokerIndex, PartitionIndex),
     /// A fetch that waits at a broker may have timed out.
-    ExpireFetches(BrokerId),
+    ExpireFetches(BrokerIndex),
     /// The next step in the timer queue of this partition is due.
     Step(PartitionIndex),
 }
@@ -63,7 +63,7 @@ pub(crate) enum ShareEvent {
 /// A node that uses [`Effects`](crate::protocol::node::Effects).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NodeId {
-    Broker(BrokerId),
+    Broker(BrokerIndex),
     Consumer(u32),
     /// See [`Peer::Member`].
     Member(u16, u16),
@@ -86,7 +86,7 @@ impl Scheduled {
 
     /// Returns the broker whose process handles this event, if any. `Body::Connect` needs no
     /// process, because the operating system accepts connections.
-    pub(crate) fn process(self, network: &Network) -> Option<BrokerId> {
+    pub(crate) fn process(self, network: &Network) -> Option<BrokerIndex> {
         match self {
             Scheduled::Timer(NodeId::Broker(broker), _)
             | Scheduled::IsrCheck(broker)

@@ -9,7 +9,7 @@ use crate::event::{
     BrokerChange, BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable,
 };
 use crate::protocol::TimeMs;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 use crate::protocol::profile::Defect;
 use crate::spec::Impairment;
@@ -45,7 +45,7 @@ impl Monitor {
     /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
     pub(super) fn on_process(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         kind: BrokerChangeKind,
         out: &mut Reporter<'_>,
     ) {
@@ -83,7 +83,7 @@ impl Monitor {
     }
 
     /// The controller can announce a shutdown repeatedly, and after the broker has stopped.
-    fn time_shutdown(&mut self, broker: BrokerId, kind: BrokerChangeKind, now: SimTime) {
+    fn time_shutdown(&mut self, broker: BrokerIndex, kind: BrokerChangeKind, now: SimTime) {
         self.measure_shutdowns(now);
         match kind {
             BrokerChangeKind::ShuttingDown => _ = self.shutdowns.entry(broker).or_insert(Some(now)),
@@ -111,7 +111,7 @@ impl Monitor {
     }
 
     /// A connection of this broker works again after its packets were dropped.
-    pub(crate) fn on_retransmitted(&mut self, broker: BrokerId) {
+    pub(crate) fn on_retransmitted(&mut self, broker: BrokerIndex) {
         self.changed_brokers.push(broker);
     }
 
@@ -120,7 +120,7 @@ impl Monitor {
     pub(super) fn on_handled(
         &mut self,
         batches: &[ProduceBatch],
-        broker: BrokerId,
+        broker: BrokerIndex,
         until: Option<SimTime>,
         now: SimTime,
     ) {

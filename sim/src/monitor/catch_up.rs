@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Monitor, View};
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::records::Records;
 use crate::summary::Growth;
 
@@ -57,7 +57,7 @@ impl Monitor {
         &mut self,
         view: &View<'_>,
         records: &Records,
-        pending: impl Iterator<Item = &'a (PartitionIndex, Vec<BrokerId>)>,
+        pending: impl Iterator<Item = &'a (PartitionIndex, Vec<BrokerIndex>)>,
         now: SimTime,
     ) {
         let targets = BTreeMap::from_iter(pending.map(|(partition, target)| (*partition, target)));

@@ -19,7 +19,7 @@ use crate::engine::{SimDuration, SimTime};
 use crate::event::BrokerChangeKind;
 use crate::history::{Outages, Timeline};
 use crate::interval::Interval;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::expression::{Expression, Quantity, Unit};
 use crate::protocol::node::{Config, Host, NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{ReplicaSet, ReplicaSlot, UNKNOWN_OFFSET};
@@ -115,7 +115,7 @@ struct ActiveFault {
     /// The occurrences that have begun and not ended.
     occurrences: u32,
     /// The brokers that it has stopped, and that have not started again.
-    stopped: Vec<BrokerId>,
+    stopped: Vec<BrokerIndex>,
 }
 
 impl ActiveFault {
@@ -648,7 +648,7 @@ impl Monitor {
 
     /// Touches the partition that an event changes. `broker` is the node that emits it.
     #[inline(never)]
-    pub(super) fn touch(&mut self, event: NodeEvent<'_>, broker: BrokerId, config: &Config) {
+    pub(super) fn touch(&mut self, event: NodeEvent<'_>, broker: BrokerIndex, config: &Config) {
         let Some(checker) = &mut self.invariants else {
             return;
         };
@@ -722,7 +722,7 @@ impl Monitor {
     }
 
     /// Records that a fault has begun. It is active until it ends and all `stopped` have started again.
-    pub(crate) fn on_fault_started(&mut self, index: u32, stopped: &[BrokerId]) {
+    pub(crate) fn on_fault_started(&mut self, index: u32, stopped: &[BrokerIndex]) {
         if let Some(checker) = &mut self.invariants {
             let fault = &mut checker.faults[index as usize];
             fault.occurrences += 1;

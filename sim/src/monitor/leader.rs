@@ -9,7 +9,7 @@ use crate::event::{
 };
 use crate::properties::Property;
 use crate::protocol::controller::kraft::ControllerError;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{LogOffsets, PartitionLeader, ReplicaSlot, TimeMs};
 
@@ -86,7 +86,7 @@ impl Monitor {
     pub(super) fn on_role_changed(
         &mut self,
         state: &Replica,
-        broker: BrokerId,
+        broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
         let now = out.now;

@@ -36,7 +36,7 @@ use crate::event::{
 };
 use crate::hardware::network::{Envelope, Network, Peer};
 use crate::properties::Property;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Body, Broker, Config, Consumer, KnownCause, NodeEvent, Replica};
 use crate::protocol::{LogOffsets, Offset, ReplicaSet, ReplicaSlot};
 use crate::spec::ClusterSpec;
@@ -140,7 +140,7 @@ pub(crate) struct Monitor {
     faults_watch_records: bool,
     /// The events that the faults have not received yet.
     pub for_triggers: Vec<Event<'static>>,
-    /// The `broker.id` of each broker, indexed by `BrokerId`.
+    /// The `broker.id` of each broker, indexed by `BrokerIndex`.
     pub ids: Vec<i32>,
     /// By producer: the partitions that it writes to.
     producers: Vec<std::ops::Range<u32>>,
@@ -152,9 +152,9 @@ pub(crate) struct Monitor {
     /// The changes that [`Self::flush`] has not reported yet.
     isr_updates: Vec<IsrUpdate>,
     changed_partitions: Vec<PartitionIndex>,
-    changed_brokers: Vec<BrokerId>,
+    changed_brokers: Vec<BrokerIndex>,
     /// When each controlled shutdown began; `None` for a broker that has stopped.
-    shutdowns: std::collections::BTreeMap<BrokerId, Option<SimTime>>,
+    shutdowns: std::collections::BTreeMap<BrokerIndex, Option<SimTime>>,
     /// The partitions whose abstract states [`Self::flush`] has to report.
     changed_states: Vec<PartitionIndex>,
     /// By broker: whether it accepts connections. A replica can become leader before then.
@@ -318,7 +318,7 @@ impl Monitor {
     pub(crate) fn on_event(
         &mut self,
         event: &NodeEvent<'_>,
-        broker: BrokerId,
+        broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
         if self.interest.states {

@@ -13,7 +13,7 @@ use crate::event::{
 };
 use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Config, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::{FollowerState, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 use crate::summary::RunSummary;
@@ -78,7 +78,7 @@ pub(super) struct PartitionRecord {
     /// The last candidates that were reported to the history.
     candidates: Candidates,
     /// A broker that takes more than a second for a produce request, and when it is done.
-    pub slow_leader: Option<(BrokerId, SimTime)>,
+    pub slow_leader: Option<(BrokerIndex, SimTime)>,
     pub obstacle: Option<Obstacle>,
 }
 

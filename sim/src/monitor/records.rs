@@ -3,7 +3,7 @@
 use super::{Monitor, Reporter};
 use crate::event::{self, Batch, Change, RecordEvent, Removal, Span, Stream, Truncation};
 use crate::properties::Property;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{ProduceBatch, Replica};
 use crate::protocol::{Acks, History, LogOffsets, Offset, ProduceError};
 
@@ -42,7 +42,7 @@ impl Monitor {
         id: event::Replica,
         replica: &Replica,
         from: Offset,
-        broker: BrokerId,
+        broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
         let (log, record) = (replica.log(), &mut self.partitions[id.partition]);

@@ -6,7 +6,7 @@ use super::partition::PartitionRecord;
 use super::{Monitor, Reporter};
 use crate::event::{Cause, Evidence, Span};
 use crate::protocol::controller::kraft::{PartitionState, RestartRule};
-use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
 use crate::protocol::node::{REPLICAS_MAX, Replica};
 use crate::protocol::profile::Defect;
 use crate::protocol::{Offset, ReplicaSet, ReplicaSlot};
@@ -182,7 +182,7 @@ impl Monitor {
     /// Handles an unclean stop of a broker, or the registration that follows it.
     pub(super) fn set_unclean(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         is_unclean: bool,
         out: &mut Reporter<'_>,
     ) {

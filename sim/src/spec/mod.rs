@@ -33,7 +33,7 @@ pub use validate::SpecError;
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::properties::Subject;
 use crate::protocol::client::{ProducerSettings, Stickiness};
-use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
 use crate::protocol::profile::ClientProfile;
 pub use crate::protocol::quota::ThrottleSide;
 pub use crate::protocol::settings::ReplicationSettings;
@@ -323,8 +323,8 @@ impl ClusterSpec {
         PartitionIndex(self.partitions_of(topic).start + number as u32)
     }
 
-    pub(crate) fn broker_index(&self, id: i32) -> BrokerId {
-        BrokerId(
+    pub(crate) fn broker_index(&self, id: i32) -> BrokerIndex {
+        BrokerIndex(
             self.brokers
                 .iter()
                 .position(|broker| broker.id == id)

@@ -14,7 +14,7 @@ use crate::event::{BatchOutcome, Event, Stream, TimestampCheck};
 use crate::monitor::{Monitor, Reporter};
 use crate::properties::Property;
 use crate::properties::timestamps::{Append, log_append_time_is_monotonic};
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{LargestTimestamp, ProduceBatch, Replica, clock_ms};
 use crate::protocol::timestamp::{
     Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, StoredRecord, TimestampPolicy,
@@ -80,7 +80,7 @@ impl PartitionTimestamps {
 pub(crate) struct Timestamps {
     /// By topic.
     policies: Vec<Option<TimestampPolicy>>,
-    /// Indexed by `BrokerId`.
+    /// Indexed by `BrokerIndex`.
     pub broker_clocks: Vec<ClockSpec>,
     producers: Vec<(ProducerTimestamps, Compression)>,
     partitions: Vec<PartitionTimestamps>,
@@ -206,7 +206,7 @@ impl Timestamps {
         &mut self,
         request: &ProduceBatch,
         base: Offset,
-        broker: BrokerId,
+        broker: BrokerIndex,
         monitor: &mut Monitor,
         out: &mut Reporter<'_>,
     ) -> Result<Option<LargestTimestamp>, ProduceError> {

@@ -16,7 +16,7 @@ use crate::history::{CheckerConfig, FaultInfo, Outages, PartitionInfo, ProducerI
 use crate::monitor::Monitor;
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::BrokerEpoch;
-use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
 use crate::protocol::membership::LagLimits;
 use crate::protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,
@@ -136,7 +136,7 @@ impl Cluster {
             .collect();
         let brokers: Vec<_> = (0..)
             .zip(replicas)
-            .map(|(id, replicas)| Broker::running(BrokerId(id), replicas, &epochs, offset))
+            .map(|(id, replicas)| Broker::running(BrokerIndex(id), replicas, &epochs, offset))
             .collect();
         let environment = Environment {
             scheduler: Scheduler::default(),
@@ -217,7 +217,7 @@ impl Cluster {
         let observer = &mut NoObserver;
         let first =
             |actor: &str, timer, period| spec.timer_phases.first(streams, actor, timer, period);
-        for (id, broker_spec) in (0..).map(BrokerId).zip(&spec.brokers) {
+        for (id, broker_spec) in (0..).map(BrokerIndex).zip(&spec.brokers) {
             let (actor, settings) = (format!("broker {}", broker_spec.id), &spec.replication);
             let random_phase = || {
                 streams
@@ -298,7 +298,7 @@ impl Cluster {
             ..
         } = &mut self.environment;
         (0..).zip(machines).for_each(|(id, machine)| {
-            scheduler.schedule(machine.next_check, Scheduled::IsrCheck(BrokerId(id)))
+            scheduler.schedule(machine.next_check, Scheduled::IsrCheck(BrokerIndex(id)))
         });
         (0..)
             .zip(&self.faults)
@@ -487,7 +487,7 @@ fn divide_page_caches(spec: &ClusterSpec, partitions: &mut [PartitionConfig]) {
 }
 
 /// Gives the controller the initial ISR of a leader. Returns the leader epoch and the partition
-/// epoch. `epochs` holds the broker epochs, indexed by `BrokerId`.
+/// epoch. `epochs` holds the broker epochs, indexed by `BrokerIndex`.
 fn set_isr(
     controller: &mut Controller,
     partition: PartitionIndex,

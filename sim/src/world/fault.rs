@@ -11,7 +11,7 @@ use crate::event::{
 use crate::hardware::network::{Envelope, Peer};
 use crate::hardware::scheduled::Scheduled;
 use crate::protocol::Offset;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Host, NodeEvent};
 use crate::spec::{
@@ -33,14 +33,14 @@ pub(super) struct Fault {
     /// The scheduled end of the first occurrence, once that has begun.
     pub first_end: Option<SimTime>,
     /// The named brokers and the end of each active occurrence, oldest first.
-    active: VecDeque<(Vec<BrokerId>, SimTime)>,
+    active: VecDeque<(Vec<BrokerIndex>, SimTime)>,
     /// For a power loss: the flushed end offset of each log, by broker.
     flushed: Vec<Vec<Offset>>,
     /// For a power loss with a trigger: the later end offsets of the logs, oldest first. Its time
     /// is not known in advance, so `flushed` must follow the clock.
     unflushed: VecDeque<(SimTime, Host, Offset)>,
     /// The subject of its trigger, once that has fired. For a hold, the broker that it watches.
-    subject: Option<BrokerId>,
+    subject: Option<BrokerIndex>,
 }
 
 impl Fault {
@@ -106,7 +106,7 @@ impl Fault {
         &mut self,
         index: u32,
         event: FaultTrigger,
-        subject: BrokerId,
+        subject: BrokerIndex,
         scheduler: &mut Scheduler<Scheduled>,
     ) {
         let (Some(trigger), Some(from), now) =
@@ -242,7 +242,7 @@ impl Cluster {
     }
 
     /// Returns the broker that has an id or a role now.
-    fn resolve(&self, fault: &Fault, broker: BrokerRef) -> Option<BrokerId> {
+    fn resolve(&self, fault: &Fault, broker: BrokerRef) -> Option<BrokerIndex> {
         match broker {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
             BrokerRef::LeaderOf { topic, partition } => {
@@ -265,7 +265,7 @@ impl Cluster {
     }
 
     /// Returns the brokers that a fault names as it starts.
-    fn named_brokers(&self, fault: &Fault) -> Vec<BrokerId> {
+    fn named_brokers(&self, fault: &Fault) -> Vec<BrokerIndex> {
         match (fault.spec.effect.target(), &fault.spec.effect) {
             (None, _) => Vec::new(),
             (_, Effect::Hold(..)) => Vec::from_iter(fault.subject),
@@ -377,8 +377,8 @@ impl Cluster {
         &mut self,
         index: u32,
         spec: &FaultSpec,
-        brokers: &[BrokerId],
-        stopped: &mut Vec<BrokerId>,
+        brokers: &[BrokerIndex],
+        stopped: &mut Vec<BrokerIndex>,
         observer: &mut dyn Observer,
     ) -> bool {
         let now = self.now();
@@ -432,7 +432,7 @@ impl Cluster {
         &mut self,
         index: u32,
         fault: &BrokerFault,
-        id: BrokerId,
+        id: BrokerIndex,
         observer: &mut dyn Observer,
     ) -> bool {
         use BrokerFault::*;
@@ -533,7 +533,7 @@ impl Cluster {
         index: u32,
         how: Stop,
         restart_after: Option<SimDuration>,
-        id: BrokerId,
+        id: BrokerIndex,
         observer: &mut dyn Observer,
     ) -> bool {
         let mut ends;
@@ -610,7 +610,7 @@ impl Cluster {
         &mut self,
         index: u32,
         fault: &BrokerFault,
-        id: BrokerId,
+        id: BrokerIndex,
         observer: &mut dyn Observer,
     ) {
         use BrokerFault::*;
@@ -648,7 +648,7 @@ impl Cluster {
 
     fn emit_process_event(
         &mut self,
-        id: BrokerId,
+        id: BrokerIndex,
         kind: BrokerChangeKind,
         observer: &mut dyn Observer,
     ) {
@@ -658,7 +658,7 @@ impl Cluster {
         self.propagate(observer);
     }
 
-    pub(super) fn host_on(&self, id: BrokerId, partition: PartitionIndex) -> Option<Host> {
+    pub(super) fn host_on(&self, id: BrokerIndex, partition: PartitionIndex) -> Option<Host> {
         let mut hosts = self.config.partitions[partition].hosts.iter().copied();
         hosts.find(|host| host.broker == id)
     }
@@ -669,11 +669,11 @@ impl Cluster {
             .filter(|it| self.is_responsive(it.broker))
     }
 
-    fn is_responsive(&self, id: BrokerId) -> bool {
+    fn is_responsive(&self, id: BrokerIndex) -> bool {
         self.brokers[id].is_serving() && !self.environment.machines[id].is_paused()
     }
 
-    fn resume(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
+    fn resume(&mut self, fault: u32, id: BrokerIndex, observer: &mut dyn Observer) {
         if !self.environment.machines[id].resume(fault) {
             return;
         }
@@ -696,7 +696,7 @@ impl Cluster {
     /// Lets the links of a waking broker race with its overdue ISR check. A client's link needs one
     /// step, and a follower's two. The check begins after one step, at any partition, and then
     /// takes twice `wake.time`. These numbers are fitted; see `kafka/validation/races`.
-    fn race_with_check(&mut self, id: BrokerId) {
+    fn race_with_check(&mut self, id: BrokerIndex) {
         let (now, time) = (self.now(), self.config.settings.wake_time);
         let environment = &mut self.environment;
         let (machine, scheduler) = (&mut environment.machines[id], &mut environment.scheduler);
@@ -748,7 +748,7 @@ impl Cluster {
         was_active
     }
 
-    fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
+    fn release_metadata(&mut self, fault: u32, id: BrokerIndex, observer: &mut dyn Observer) {
         let (now, other_delays) = (self.now(), self.controller.release_metadata(id, fault));
         // If another delay of this broker also ends now, the last one delivers the metadata.
         if other_delays

@@ -9,7 +9,7 @@ use super::Cluster;
 use crate::engine::SimDuration;
 use crate::event::{Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
-use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, Controller, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, Delay, IsrAuthor};
 use crate::spec::{Command, ManualElection, Reassignment, Restart, Wait};
@@ -35,7 +35,7 @@ impl Operator {
     }
 
     /// Returns the moves that have not begun, with their new replicas.
-    pub(crate) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerId>)] {
+    pub(crate) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerIndex>)] {
         match &self.work {
             Work::Restarts(_) => &[],
             Work::Moves(work) => &work.pending,
@@ -53,7 +53,7 @@ enum Work {
 struct Restarts {
     spec: Restart,
     /// The current broker, followed by the later ones.
-    brokers: VecDeque<BrokerId>,
+    brokers: VecDeque<BrokerIndex>,
     phase: Phase,
     /// The `shutdown.time` of the current broker, if the operator has shut it down.
     closing: SimDuration,
@@ -73,8 +73,8 @@ enum Phase {
 struct Moves {
     concurrency: usize,
     /// The partitions that the controller has not accepted yet, with their new replicas.
-    pending: Vec<(PartitionIndex, Vec<BrokerId>)>,
-    moving: Vec<(PartitionIndex, Vec<BrokerId>)>,
+    pending: Vec<(PartitionIndex, Vec<BrokerIndex>)>,
+    moving: Vec<(PartitionIndex, Vec<BrokerIndex>)>,
 }
 
 impl Work {
@@ -156,7 +156,7 @@ impl Cluster {
     }
 
     /// Lets an operator restart the `brokers` in order, for the fault with this index.
-    pub(super) fn begin_restarts(&mut self, index: u32, spec: Restart, brokers: &[BrokerId]) {
+    pub(super) fn begin_restarts(&mut self, index: u32, spec: Restart, brokers: &[BrokerIndex]) {
         let work = Restarts {
             spec,
             brokers: brokers.iter().copied().collect(),
@@ -296,7 +296,7 @@ impl Cluster {
     /// Tells a broker to stop, unless it is stopping already. Returns whether it has no process.
     fn stop_broker(
         &mut self,
-        id: BrokerId,
+        id: BrokerIndex,
         work: &mut Restarts,
         observer: &mut dyn Observer,
     ) -> bool {

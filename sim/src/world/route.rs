@@ -8,7 +8,7 @@ use crate::clients::{ClientContext, MirrorClients, MirrorTask, ShareGroup};
 use crate::event::{Event, Observer};
 use crate::hardware::network::{Channel, Envelope, Link, MessageId, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Body, Broker, ConnectionId, Consumer, Context, ControllerNode, Timer};
 
 /// Borrows the fields of a [`ClientContext`], so that the clients stay mutable.
@@ -200,7 +200,7 @@ impl Cluster {
     }
 
     /// Schedules a broker's next ISR check. The period continues while the broker is paused.
-    pub(super) fn repeat_isr_check(&mut self, id: BrokerId) {
+    pub(super) fn repeat_isr_check(&mut self, id: BrokerIndex) {
         let (now, environment) = (self.now(), &mut self.environment);
         if let Some(at) = environment.machines[id].advance_check(now) {
             environment.scheduler.schedule(at, Scheduled::IsrCheck(id));
@@ -214,7 +214,7 @@ impl Cluster {
     #[inline(never)]
     pub(super) fn check_isrs(
         &mut self,
-        id: BrokerId,
+        id: BrokerIndex,
         indices: Range<usize>,
         observer: &mut dyn Observer,
     ) {
@@ -232,7 +232,7 @@ impl Cluster {
     #[inline(always)]
     pub(super) fn broker<T>(
         &mut self,
-        id: BrokerId,
+        id: BrokerIndex,
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Broker, &mut Context<'_>) -> T,
     ) -> T {

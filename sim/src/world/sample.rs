@@ -4,7 +4,7 @@ use super::{Cluster, view};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Event, Observer};
 use crate::protocol::TimeMs;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 
 /// A run that takes samples has at least this many of each resource, or one every second.
 const UTILISATION_SAMPLES: u64 = 300;
@@ -78,7 +78,7 @@ impl Cluster {
 
     fn sample_sessions(&self, at: SimTime, observer: &mut dyn Observer) {
         for (index, broker) in (0..).zip(&self.spec.brokers) {
-            if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerId(index)) {
+            if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerIndex(index)) {
                 let (broker, silent_ms) = (broker.id, TimeMs::from(at) - last_ms);
                 observer.emit(at, Event::Session { broker, silent_ms });
             }

@@ -10,7 +10,7 @@ use crate::event::{Change, Event, IsrChangeKind, Observer, Tee};
 use crate::hardware::scheduled::Scheduled;
 use crate::history::HistoryChecker;
 use crate::protocol::TimeMs;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Host, clock_ms};
 use crate::summary::CutShort;
 
@@ -169,7 +169,7 @@ impl Cluster {
         let controller = self.controller.state();
         let needed =
             TimeMs::from(self.contact_needed_from(self.config.heartbeat_interval(), end_of_load));
-        let silent = (0..self.brokers.len() as u16).map(BrokerId).find(|&id| {
+        let silent = (0..self.brokers.len() as u16).map(BrokerIndex).find(|&id| {
             controller.session_owner(id).is_some() && controller.last_contact_ms(id) < Some(needed)
         });
         silent.map(|id| self.spec.brokers[id].id)

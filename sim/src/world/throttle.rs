@@ -3,14 +3,14 @@
 use super::Cluster;
 use crate::engine::SimTime;
 use crate::event::{Evidence, Observer};
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::spec::ThrottleSide;
 use crate::summary::ThrottleUsage;
 
 impl Cluster {
     pub(super) fn set_throttles(&mut self) {
         let (spec, partitions) = (&self.spec, &self.config.partitions);
-        for (id, broker) in (0..).map(BrokerId).zip(&mut self.brokers) {
+        for (id, broker) in (0..).map(BrokerIndex).zip(&mut self.brokers) {
             for side in ThrottleSide::ALL {
                 broker.set_throttle_rate(side, spec.replication.throttled_rate(side));
             }

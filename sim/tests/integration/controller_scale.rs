@@ -2,14 +2,14 @@
 
 use allocation_counter::measure;
 use isrlab_sim::protocol::TimeMs;
-use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::BrokerIndex;
 use isrlab_sim::protocol::controller::kraft::*;
 
 const BROKERS: u16 = 100;
 const PARTITIONS: u16 = 10_000;
 
 fn heartbeat(controller: &mut KraftController, now_ms: i64, broker: u16) -> HeartbeatResponse {
-    let broker = BrokerId(broker);
+    let broker = BrokerIndex(broker);
     let heartbeat = BrokerHeartbeat {
         broker,
         epoch: controller.broker(broker).unwrap().epoch,
@@ -26,7 +26,7 @@ fn allocations_depend_only_on_the_changes() {
     let mut controller = KraftController::new(rules, ControllerSettings::default());
     for broker in 0..BROKERS {
         let registration = BrokerRegistration {
-            broker: BrokerId(broker),
+            broker: BrokerIndex(broker),
             incarnation: 1,
             previous_epoch: None,
         };
@@ -35,10 +35,11 @@ fn allocations_depend_only_on_the_changes() {
             .unwrap();
         heartbeat(&mut controller, 0, broker);
     }
-    let assignments: Vec<[BrokerId; 3]> = (0..PARTITIONS)
-        .map(|first| [0, 1, 2].map(|next| BrokerId((first + next) % BROKERS)))
+    let assignments: Vec<[BrokerIndex; 3]> = (0..PARTITIONS)
+        .map(|first| [0, 1, 2].map(|next| BrokerIndex((first + next) % BROKERS)))
         .collect();
-    let assignments: Vec<&[BrokerId]> = assignments.iter().map(|replicas| &replicas[..]).collect();
+    let assignments: Vec<&[BrokerIndex]> =
+        assignments.iter().map(|replicas| &replicas[..]).collect();
     controller
         .create_topic(&assignments, TopicSettings::default())
         .unwrap();

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::controller::kraft::*;
-use isrlab_sim::protocol::controller::{BrokerId, PartitionIndex, TopicIndex};
+use isrlab_sim::protocol::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -479,7 +479,7 @@ impl Harness {
 
     fn broker_states(&self) -> BTreeMap<String, Value> {
         let state = |broker: u16| {
-            let state = self.controller.broker(BrokerId(broker))?;
+            let state = self.controller.broker(BrokerIndex(broker))?;
             let mut entry = json!({
                 "epoch": state.epoch,
                 "incarnation": state.incarnation,
@@ -525,24 +525,24 @@ fn setting(key: &str, value: Option<&str>) -> TopicSetting {
 }
 
 /// Some recorded requests name broker −1, which becomes one that never registers.
-fn broker_id(broker: i32) -> BrokerId {
-    BrokerId(broker as u16)
+fn broker_id(broker: i32) -> BrokerIndex {
+    BrokerIndex(broker as u16)
 }
 
-fn brokers(ids: &[i32]) -> Vec<BrokerId> {
+fn brokers(ids: &[i32]) -> Vec<BrokerIndex> {
     ids.iter().copied().map(broker_id).collect()
 }
 
-fn with_slices<T>(assignments: &[Vec<i32>], use_them: impl FnOnce(&[&[BrokerId]]) -> T) -> T {
-    let lists: Vec<Vec<BrokerId>> = assignments.iter().map(|ids| brokers(ids)).collect();
+fn with_slices<T>(assignments: &[Vec<i32>], use_them: impl FnOnce(&[&[BrokerIndex]]) -> T) -> T {
+    let lists: Vec<Vec<BrokerIndex>> = assignments.iter().map(|ids| brokers(ids)).collect();
     use_them(&lists.iter().map(Vec::as_slice).collect::<Vec<_>>())
 }
 
-fn id(broker: Option<BrokerId>) -> i32 {
+fn id(broker: Option<BrokerIndex>) -> i32 {
     broker.map_or(-1, |broker| i32::from(broker.0))
 }
 
-fn ids(brokers: &[BrokerId]) -> Vec<u16> {
+fn ids(brokers: &[BrokerIndex]) -> Vec<u16> {
     brokers.iter().map(|broker| broker.0).collect()
 }
 

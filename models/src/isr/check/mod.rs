@@ -23,7 +23,7 @@ use super::custom::coverage::RuleCoverage;
 use super::custom::invariant::OWN;
 use super::properties;
 use super::setting::{Behaviour, Setting, Start};
-use crate::check::{Check, Models, Request, Results, Search};
+use crate::check::{ModelCheck, Models, Request, Results, Search};
 use crate::error::CheckError;
 use crate::parameter::Parameter;
 
@@ -50,7 +50,7 @@ How broker 2 fetches; repeatable. diligent: it keeps up. any: it may stop or be 
 The other followers may always stop or be slow [default: diligent and returning]";
 
 /// The parameters and the searches of `isrlab check isr`.
-pub static CHECK: Check = Check {
+pub static CHECK: ModelCheck = ModelCheck {
     name: "isr",
     has_scenarios: true,
     alias: Some("kafka-4485"),

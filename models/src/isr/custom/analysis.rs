@@ -66,7 +66,7 @@ enum Refusal {
     #[error("writable does not exist, because the model has no outages; use `isrlab fuzz`")]
     Writable,
     #[error("{0} does not exist, because the model has no broker ids; use `isrlab fuzz`")]
-    BrokerId(&'static str),
+    BrokerIndex(&'static str),
     #[error("no fault has a name; use `faults`, the number of followers that may stop or be slow")]
     NamedFault,
     #[error("{0} are not known once both are long; compare each with a duration")]
@@ -273,7 +273,7 @@ impl Analysis {
                 PENDING_OFFSET => return Err(Refusal::PendingOffset),
                 TIME => return Err(Refusal::Time),
                 WRITABLE => return Err(Refusal::Writable),
-                name @ (LEADER | FOLLOWER) => return Err(Refusal::BrokerId(name)),
+                name @ (LEADER | FOLLOWER) => return Err(Refusal::BrokerIndex(name)),
                 NAMED_FAULT => return Err(Refusal::NamedFault),
                 name => {
                     self.quantities.insert(name);

@@ -5,7 +5,7 @@
 use smallvec::SmallVec;
 
 use super::ReplicaIndex;
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::profile::Defect;
 use crate::settings::ReplicationSettings;
 use crate::time::{SimDuration, SimTime};
@@ -32,7 +32,7 @@ pub struct Config {
 #[derive(Clone, Copy, Debug)]
 pub struct ReadLimit {
     /// The broker that fetches.
-    pub follower: BrokerId,
+    pub follower: BrokerIndex,
     /// The limit applies from this time until the follower's next one.
     pub from: SimTime,
     /// The most records that a fetch reads from one partition.
@@ -75,25 +75,25 @@ pub struct PartitionConfig {
 #[derive(Clone, Copy, Debug)]
 pub struct Host {
     /// The broker that stores it.
-    pub broker: BrokerId,
+    pub broker: BrokerIndex,
     /// Its index among the replicas of that broker.
     pub replica: ReplicaIndex,
 }
 
 impl PartitionConfig {
     /// Returns `None` if the broker never hosts this partition.
-    pub fn slot_of(&self, broker: BrokerId) -> Option<ReplicaSlot> {
+    pub fn slot_of(&self, broker: BrokerIndex) -> Option<ReplicaSlot> {
         self.hosts.iter().position(|host| host.broker == broker)
     }
 
     #[inline]
-    pub(super) fn replica_on(&self, broker: BrokerId) -> Option<ReplicaIndex> {
+    pub(super) fn replica_on(&self, broker: BrokerIndex) -> Option<ReplicaIndex> {
         let host = self.hosts.iter().find(|host| host.broker == broker)?;
         Some(host.replica)
     }
 
     /// Returns the slots of these brokers, and skips any that never host this partition.
-    pub fn slots(&self, brokers: &[BrokerId]) -> ReplicaSet {
+    pub fn slots(&self, brokers: &[BrokerIndex]) -> ReplicaSet {
         brokers
             .iter()
             .filter_map(|&broker| self.slot_of(broker))
@@ -104,7 +104,7 @@ impl PartitionConfig {
 impl Config {
     /// Returns the most records that a fetch of `follower` may read from one partition.
     #[inline]
-    pub(super) fn read_limit(&self, follower: BrokerId, now: SimTime) -> Offset {
+    pub(super) fn read_limit(&self, follower: BrokerIndex, now: SimTime) -> Offset {
         let current = self
             .read_limits
             .iter()

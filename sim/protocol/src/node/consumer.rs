@@ -12,7 +12,7 @@ use super::{
     Message, NodeEvent, Socket, Timer,
 };
 use crate::client::{Deadline, Leader, OffsetReset, ProducerSettings};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::ClientProfile;
 use crate::time::{SimDuration, SimTime};
@@ -104,7 +104,7 @@ struct Position {
     term: TermId,
     leader: Option<Leader>,
     /// The broker whose fetch session includes the partition.
-    session: Option<BrokerId>,
+    session: Option<BrokerIndex>,
     /// The last fetch failed, and the next one waits until this time.
     retry_at: SimTime,
     /// When it last received records, or an empty response at the log end.
@@ -116,7 +116,7 @@ struct Position {
 }
 
 impl Position {
-    fn is_led_by(&self, broker: BrokerId) -> bool {
+    fn is_led_by(&self, broker: BrokerIndex) -> bool {
         self.leader
             .is_some_and(|leader| leader.broker == u32::from(broker.0))
     }
@@ -150,7 +150,7 @@ pub struct Consumer {
     /// The version of its metadata.
     metadata: u32,
     /// The broker with a metadata request in flight, and when that times out.
-    metadata_request: Option<(BrokerId, SimTime)>,
+    metadata_request: Option<(BrokerIndex, SimTime)>,
     refresh_not_before: SimTime,
     /// Consecutive metadata responses without a change.
     unchanged_responses: u32,
@@ -227,7 +227,7 @@ impl Consumer {
     }
 
     /// Whether it can send requests to a broker without connecting first.
-    pub fn is_connected(&self, broker: BrokerId) -> bool {
+    pub fn is_connected(&self, broker: BrokerIndex) -> bool {
         matches!(
             self.connections[broker].state,
             ConnectionState::Idle | ConnectionState::Fetching
@@ -292,7 +292,7 @@ impl Consumer {
     }
 
     /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
-    pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
+    pub fn on_timer(&mut self, broker: BrokerIndex, timer: ConsumerTimer, cx: &mut Context<'_>) {
         if self.deadline(broker, timer).fire(cx.now) {
             match timer {
                 ConsumerTimer::Poll => self.fetch_or_connect(broker, cx),
@@ -305,7 +305,7 @@ impl Consumer {
     /// Handles a message. Returns the results if it is the response to a poll.
     pub fn on_message(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         message: Message,
         cx: &mut Context<'_>,
     ) -> Option<Vec<PollResult>> {
@@ -365,7 +365,7 @@ impl Consumer {
 
     /// Returns the indices of the partitions that the latest response, from `broker`, omitted. They
     /// have no more records.
-    pub fn omitted_by(&self, broker: BrokerId) -> impl Iterator<Item = usize> {
+    pub fn omitted_by(&self, broker: BrokerIndex) -> impl Iterator<Item = usize> {
         (0..).zip(&self.positions).filter_map(move |(index, it)| {
             (it.session == Some(broker) && it.read_in != self.responses).then_some(index)
         })
@@ -376,16 +376,20 @@ impl Consumer {
     }
 
     /// Returns the leader of any partition in its metadata. Without one, it refreshes the metadata.
-    pub fn leader(&mut self, partition: PartitionIndex, cx: &mut Context<'_>) -> Option<BrokerId> {
+    pub fn leader(
+        &mut self,
+        partition: PartitionIndex,
+        cx: &mut Context<'_>,
+    ) -> Option<BrokerIndex> {
         let leader = cx.arena.metadata.leader(self.metadata, partition.0);
         if leader.is_none() {
             self.refresh_metadata(cx);
         }
-        leader.map(|it| BrokerId(it.broker as u16))
+        leader.map(|it| BrokerIndex(it.broker as u16))
     }
 
     /// Opens a closed connection, now or after its backoff. Returns its state.
-    pub fn connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> ConnectionState {
+    pub fn connect(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) -> ConnectionState {
         if self.connections[broker].state == ConnectionState::Closed {
             self.fetch_or_connect(broker, cx);
         }
@@ -393,13 +397,13 @@ impl Consumer {
     }
 
     /// Identifies the connection to a broker. It changes when that fails.
-    pub fn generation(&self, broker: BrokerId) -> Generation {
+    pub fn generation(&self, broker: BrokerIndex) -> Generation {
         self.connections[broker].generation
     }
 
     /// Sends a Fetch or ShareFetch on an idle connection.
     #[inline]
-    pub fn send_fetch(&mut self, broker: BrokerId, body: Body, cx: &mut Context<'_>) {
+    pub fn send_fetch(&mut self, broker: BrokerIndex, body: Body, cx: &mut Context<'_>) {
         let timeout_at = cx.now + self.client.consumer.request_timeout;
         let connection = &mut self.connections[broker];
         connection.state = ConnectionState::Fetching;
@@ -407,11 +411,11 @@ impl Consumer {
         self.send(broker, body, timeout_at, cx);
     }
 
-    fn brokers(&self) -> impl Iterator<Item = BrokerId> + use<> {
-        (0..self.connections.len() as u16).map(BrokerId)
+    fn brokers(&self) -> impl Iterator<Item = BrokerIndex> + use<> {
+        (0..self.connections.len() as u16).map(BrokerIndex)
     }
 
-    fn deadline(&mut self, broker: BrokerId, timer: ConsumerTimer) -> &mut Deadline {
+    fn deadline(&mut self, broker: BrokerIndex, timer: ConsumerTimer) -> &mut Deadline {
         match timer {
             ConsumerTimer::Poll => &mut self.connections[broker].poll,
             ConsumerTimer::Timeout => &mut self.connections[broker].timeout,
@@ -421,7 +425,7 @@ impl Consumer {
 
     fn set_timer(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         timer: ConsumerTimer,
         at: SimTime,
         cx: &mut Context<'_>,
@@ -432,16 +436,16 @@ impl Consumer {
     }
 
     fn refresh_at(&mut self, at: SimTime, cx: &mut Context<'_>) {
-        self.set_timer(BrokerId(0), ConsumerTimer::Metadata, at, cx);
+        self.set_timer(BrokerIndex(0), ConsumerTimer::Metadata, at, cx);
     }
 
-    fn socket(&self, broker: BrokerId) -> Socket {
+    fn socket(&self, broker: BrokerIndex) -> Socket {
         let connection = ConnectionId(self.first_link.0 + u32::from(broker.0));
         Socket::new(connection, self.generation(broker))
     }
 
     /// Sends a request that times out at `timeout_at`.
-    fn send(&mut self, broker: BrokerId, body: Body, timeout_at: SimTime, cx: &mut Context<'_>) {
+    fn send(&mut self, broker: BrokerIndex, body: Body, timeout_at: SimTime, cx: &mut Context<'_>) {
         self.set_timer(broker, ConsumerTimer::Timeout, timeout_at, cx);
         cx.request(self.socket(broker), body);
     }
@@ -449,7 +453,9 @@ impl Consumer {
     /// Marks a position for the next fetch from its leader and from the broker of its session.
     fn mark_changed(&mut self, index: usize) {
         let position = &self.positions[index];
-        let leader = position.leader.map(|leader| BrokerId(leader.broker as u16));
+        let leader = position
+            .leader
+            .map(|leader| BrokerIndex(leader.broker as u16));
         for broker in leader
             .into_iter()
             .chain(position.session.filter(|&session| Some(session) != leader))
@@ -469,7 +475,7 @@ impl Consumer {
     }
 
     /// Sends the next fetch to a broker, or connects first.
-    fn fetch_or_connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn fetch_or_connect(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let connection = &mut self.connections[broker];
         match (connection.state, connection.retry_at) {
             (ConnectionState::Closed, at) if at > cx.now => {
@@ -495,7 +501,7 @@ impl Consumer {
         }
     }
 
-    fn fetch(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn fetch(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let settings = &self.client.consumer;
         let mut request = cx.arena.new_fetch(FetchClient::Consumer {
             min_bytes: settings.fetch_min_bytes.max(1),
@@ -544,7 +550,7 @@ impl Consumer {
 
     fn on_fetch_response(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         results: Vec<FetchResult>,
         cx: &mut Context<'_>,
     ) -> Option<Vec<PollResult>> {
@@ -650,7 +656,7 @@ impl Consumer {
     }
 
     /// Closes a connection that failed or timed out.
-    fn close(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn close(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         for index in 0..self.positions.len() {
             if self.positions[index].session == Some(broker) {
                 self.leave_session(index);
@@ -674,7 +680,7 @@ impl Consumer {
         self.refresh_metadata(cx);
     }
 
-    fn fetch_if_leader(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn fetch_if_leader(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         if self
             .positions
             .iter()
@@ -684,7 +690,7 @@ impl Consumer {
         }
     }
 
-    fn check_timeout(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn check_timeout(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
         let connection = &self.connections[broker];
         let fetch = matches!(
             connection.state,
@@ -720,7 +726,7 @@ impl Consumer {
         let candidates = (first..count)
             .chain(0..first)
             .filter(|&index| is_lost || is_listed(index))
-            .map(|index| BrokerId(index as u16));
+            .map(|index| BrokerIndex(index as u16));
         let in_state = |state| {
             candidates
                 .clone()

@@ -6,7 +6,7 @@
 use super::replica::Replica;
 use super::{ProduceBatch, ProduceRequest, REPLICAS_MAX};
 use crate::controller::kraft::{ControllerError, PartitionState};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::log::{History, Span};
 use crate::profile::Defect;
 use crate::property::{Property, PropertySet};
@@ -17,15 +17,15 @@ use crate::{FollowerState, LogOffsets, Offset, PartitionLeader, ReplicaSet, Repl
 #[derive(Clone, Copy, Debug)]
 pub enum NodeEvent<'a> {
     /// A broker's process or registration has changed.
-    Process(BrokerId, BrokerChangeKind),
+    Process(BrokerIndex, BrokerChangeKind),
     /// A broker crashed, or lost the disk that recorded its clean shutdown.
-    StoppedUncleanly(BrokerId),
+    StoppedUncleanly(BrokerIndex),
     /// A broker has restarted. Not emitted if it is already shutting down again.
-    LogsLoaded(BrokerId),
+    LogsLoaded(BrokerIndex),
     /// A starting broker begins to accept connections.
-    PortsOpened(BrokerId),
+    PortsOpened(BrokerIndex),
     /// A broker writes its high watermark checkpoints.
-    Checkpointed(BrokerId),
+    Checkpointed(BrokerIndex),
 
     /// A handler works on a request until this time; `None` when it is done.
     ProduceHandled(&'a ProduceRequest, Option<SimTime>),
@@ -183,7 +183,7 @@ pub enum NodeEvent<'a> {
         /// The follower.
         replica: &'a Replica,
         /// The broker that it follows.
-        leader: BrokerId,
+        leader: BrokerIndex,
         /// The defect that explains it if the logs differ.
         rule: Defect,
     },

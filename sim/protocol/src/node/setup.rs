@@ -4,7 +4,7 @@ use super::{CLOCK_AT_START_MS, Config, PartitionConfig, REPLICAS_MAX};
 use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
 };
-use crate::controller::{BrokerId, Controller, PartitionIndex};
+use crate::controller::{BrokerIndex, Controller, PartitionIndex};
 use crate::{LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs};
 
 /// Returns a controller with all brokers unfenced and all partitions created, and the broker epochs.
@@ -45,7 +45,7 @@ pub fn controller(
 }
 
 fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
-    let brokers = (0..count as u16).map(BrokerId);
+    let brokers = (0..count as u16).map(BrokerIndex);
     let epochs = Vec::from_iter(brokers.clone().map(|broker| {
         let registration = BrokerRegistration {
             broker,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::controller::kraft::{BrokerList, PartitionState};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// The unfinished requests for one partition. The lists are sorted, because a preferred election can reorder replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -39,8 +39,8 @@ impl RequestedReplicas {
     pub(crate) fn on_request(
         &mut self,
         partition: PartitionIndex,
-        current: &[BrokerId],
-        target: &[BrokerId],
+        current: &[BrokerIndex],
+        target: &[BrokerIndex],
     ) {
         let replaced = self.unfinished.remove(&partition);
         let request = Unfinished {
@@ -95,7 +95,7 @@ impl RequestedReplicas {
     }
 }
 
-fn sorted(brokers: &[BrokerId]) -> BrokerList {
+fn sorted(brokers: &[BrokerIndex]) -> BrokerList {
     let mut list = BrokerList::from(brokers);
     list.sort_unstable();
     list

@@ -16,7 +16,7 @@ use crate::event::reader::{MirrorSample, ReaderPartition};
 use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::mirror::{MirrorFormula, Reading};
 use crate::protocol::node::PollResult;
 use crate::protocol::{Offset, ProduceError};
@@ -308,7 +308,7 @@ impl MirrorTask {
     /// Sends the records of one leader's response to the target. The first response ends a poll.
     pub(crate) fn on_polled(
         &mut self,
-        leader: BrokerId,
+        leader: BrokerIndex,
         results: Vec<PollResult>,
         clients: &mut MirrorClients<'_>,
     ) {

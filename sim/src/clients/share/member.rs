@@ -12,7 +12,7 @@ use crate::event::Event;
 use crate::hardware::network::Peer;
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::protocol::Offset;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{
     Body, ConnectionState, Consumer, ConsumerTimer, Context, Generation, Message, Pace,
     ShareRecords, ShareRequest,
@@ -49,7 +49,7 @@ struct Session {
 }
 
 /// Records, with the broker and the connection that delivered them.
-type Fetched = (BrokerId, Generation, ShareRecords);
+type Fetched = (BrokerIndex, Generation, ShareRecords);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
@@ -61,7 +61,7 @@ pub(crate) struct Member {
     pub client: Consumer,
     /// With `record_limit`, in the order in which they choose the next broker.
     assigned: Vec<PartitionIndex>,
-    sessions: BTreeMap<BrokerId, Session>,
+    sessions: BTreeMap<BrokerIndex, Session>,
     buffer: VecDeque<Fetched>,
     polled: Vec<Fetched>,
     phase: Phase,
@@ -164,7 +164,7 @@ impl Member {
 
     pub(crate) fn on_timer(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         timer: ConsumerTimer,
         cx: &mut ClientContext<'_>,
     ) {
@@ -174,7 +174,7 @@ impl Member {
 
     pub(crate) fn on_message(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         message: Message,
         cx: &mut ClientContext<'_>,
     ) {
@@ -281,7 +281,7 @@ impl Member {
         &mut self,
         partition: PartitionIndex,
         cx: &mut ClientContext<'_>,
-    ) -> Option<BrokerId> {
+    ) -> Option<BrokerIndex> {
         self.client(cx, |client, cx| client.leader(partition, cx))
     }
 
@@ -290,7 +290,7 @@ impl Member {
     fn next_fetches(
         &mut self,
         cx: &mut ClientContext<'_>,
-    ) -> BTreeMap<BrokerId, Vec<PartitionIndex>> {
+    ) -> BTreeMap<BrokerIndex, Vec<PartitionIndex>> {
         let is_limited = self.spec.settings.acquire_mode == AcquireMode::RecordLimit;
         let (mut fetches, mut turn) = (BTreeMap::<_, Vec<_>>::new(), None);
         if self.phase != Phase::Polling

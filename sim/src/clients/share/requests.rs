@@ -6,7 +6,7 @@ use super::{ClientContext, ShareGroup};
 use crate::engine::{SimDuration, SimTime};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Body, ConnectionId, Generation, Message, ShareResponse};
 use crate::protocol::share::MemberId;
 
@@ -33,7 +33,7 @@ impl ShareGroup {
     /// Handles a member's message, after the broker's node has seen it.
     pub(crate) fn on_request(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         member: MemberId,
         connection: ConnectionId,
         message: Message,
@@ -97,7 +97,7 @@ impl ShareGroup {
     }
 
     /// Completes the waiting fetches that have timed out. The others are not retried.
-    pub(super) fn expire(&mut self, broker: BrokerId, cx: &mut ClientContext<'_>) {
+    pub(super) fn expire(&mut self, broker: BrokerIndex, cx: &mut ClientContext<'_>) {
         let mut waiting = std::mem::take(&mut self.waiting[broker]);
         waiting.retain(|it| !(it.deadline <= cx.now && self.try_complete(broker, it, cx)));
         self.waiting[broker] = waiting;
@@ -106,7 +106,7 @@ impl ShareGroup {
     /// Completes the waiting fetches of a partition that have records now.
     pub(super) fn retry(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         partition: PartitionIndex,
         cx: &mut ClientContext<'_>,
     ) {
@@ -126,7 +126,7 @@ impl ShareGroup {
     /// Responds to a request unless it has to wait. Returns whether it has ended.
     fn try_complete(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         request: &Waiting,
         cx: &mut ClientContext<'_>,
     ) -> bool {
@@ -155,7 +155,7 @@ impl ShareGroup {
     /// Acquires records from one partition after another, up to the limits of the fetch.
     fn read(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         request: &Waiting,
         may_wait: bool,
         cx: &mut ClientContext<'_>,

@@ -4,7 +4,7 @@
 
 use super::{Envelope, Link, MessageId, Network, Peer};
 use crate::engine::SimTime;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::Body;
 use crate::spec::MessageKind;
 
@@ -14,7 +14,7 @@ pub(super) struct Hold {
     fault: u32,
     kind: MessageKind,
     /// The sender or the receiver; `None` for any.
-    broker: Option<BrokerId>,
+    broker: Option<BrokerIndex>,
     /// It takes no message from this time on.
     until: Option<SimTime>,
     /// The held message and those behind it. Empty while the hold waits for its message.
@@ -37,7 +37,7 @@ impl Network {
         &mut self,
         fault: u32,
         kind: MessageKind,
-        broker: Option<BrokerId>,
+        broker: Option<BrokerIndex>,
         until: Option<SimTime>,
     ) {
         self.holds.push(Hold {

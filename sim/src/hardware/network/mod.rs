@@ -22,7 +22,7 @@ use transfer::{Host, Route, Transfers};
 use crate::engine::sampler::Sampler;
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 use crate::event::SentMessage;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
 use crate::spec::{
     BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkSet, LinkSpec, LinksSpec, Node, RackLink,
@@ -36,7 +36,7 @@ const RESPONSES: usize = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Peer {
     /// A follower's broker, and the index of the fetcher among those of the cluster.
-    Fetcher(BrokerId, u32),
+    Fetcher(BrokerIndex, u32),
     Producer(u32),
     Consumer(u32),
     /// The index of a share group, and a member of it, counted from 1.
@@ -48,7 +48,7 @@ pub(crate) enum Peer {
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     pub peer: Peer,
-    pub broker: BrokerId,
+    pub broker: BrokerIndex,
     /// Indexed by [`REQUESTS`] and [`RESPONSES`].
     directions: [Direction; 2],
     /// By direction; `None` if it uses no shared resource.
@@ -158,7 +158,7 @@ impl ActiveFault {
 pub(crate) struct Network {
     links: Vec<Link>,
     /// By follower, leader and fetcher number.
-    fetchers: BTreeMap<(BrokerId, BrokerId, u32), ConnectionId>,
+    fetchers: BTreeMap<(BrokerIndex, BrokerIndex, u32), ConnectionId>,
     /// Indexed by `MessageId`. `free` lists the entries that are [`UNUSED`].
     in_flight: Vec<Envelope>,
     free: Vec<MessageId>,
@@ -196,7 +196,7 @@ impl Network {
             streams,
         };
         let brokers = (0..)
-            .map(BrokerId)
+            .map(BrokerIndex)
             .zip(spec.brokers.iter().map(|broker| broker.id));
         for (broker, id) in brokers.clone() {
             let ends = [Node::Broker(id), Node::Controller];
@@ -264,14 +264,14 @@ impl Network {
         };
         let first = ConnectionId(self.links.len() as u32);
         for broker in 0..self.brokers.len() as u16 {
-            self.add_client_link(&client, BrokerId(broker));
+            self.add_client_link(&client, BrokerIndex(broker));
         }
         first
     }
 
     /// Adds the link from a client or a fetcher to a broker. Its settings are the first matching
     /// override, or else those between their racks, or else the default.
-    fn add_client_link(&mut self, client: &Client, broker: BrokerId) -> &mut Link {
+    fn add_client_link(&mut self, client: &Client, broker: BrokerIndex) -> &mut Link {
         let id = self.brokers[broker].id;
         let server = self.transfers.brokers[broker].clone();
         let racks = client.host.rack.as_ref().zip(server.rack.as_ref());
@@ -330,7 +330,7 @@ impl Network {
     fn add(
         &mut self,
         peer: Peer,
-        broker: BrokerId,
+        broker: BrokerIndex,
         ends: [Node; 2],
         spec: LinkSpec,
         actor: &str,
@@ -389,8 +389,8 @@ impl Network {
     /// Opens a new connection of a fetcher. The first call creates its link.
     pub(crate) fn connect(
         &mut self,
-        follower: BrokerId,
-        leader: BrokerId,
+        follower: BrokerIndex,
+        leader: BrokerIndex,
         number: u32,
     ) -> (ConnectionId, Generation) {
         let next = ConnectionId(self.links.len() as u32);
@@ -470,7 +470,7 @@ impl Network {
     }
 
     /// When a write of a broker would reach ZooKeeper.
-    pub(crate) fn zookeeper_arrival(&mut self, broker: BrokerId, now: SimTime) -> SimTime {
+    pub(crate) fn zookeeper_arrival(&mut self, broker: BrokerIndex, now: SimTime) -> SimTime {
         self.links[ConnectionId::to_controller(broker)].directions[REQUESTS].arrival(now, 0)
     }
 
@@ -626,17 +626,17 @@ impl Network {
     }
 
     /// Whether messages pass in both directions between a node and a broker.
-    pub(crate) fn reaches(&self, from: Node, broker: BrokerId) -> bool {
+    pub(crate) fn reaches(&self, from: Node, broker: BrokerIndex) -> bool {
         let ends = [from, Node::Broker(self.brokers[broker].id)];
         self.stalls(&ends).next().is_none()
     }
 
-    pub(crate) fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
+    pub(crate) fn cannot_fetch(&self, follower: BrokerIndex, leader: BrokerIndex) -> bool {
         !self.reaches(Node::Broker(self.brokers[follower].id), leader)
     }
 
     /// Whether a fault cuts the link between a client and a broker.
-    pub(crate) fn is_cut_off(&self, broker: BrokerId, client: usize) -> bool {
+    pub(crate) fn is_cut_off(&self, broker: BrokerIndex, client: usize) -> bool {
         let link = &self.links[self.first_link(client).index() + broker.index()];
         self.stalls(&link.ends).next().is_some()
     }

@@ -8,7 +8,7 @@ use std::iter::successors;
 
 use super::{Envelope, Link, MessageId, Network, Peer};
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Body, ConnectionId, Generation};
 use crate::spec::ClusterSpec;
 
@@ -295,8 +295,8 @@ impl Network {
     /// Whether the connection of a follower's fetcher with this number waits for a retransmission.
     pub(crate) fn fetcher_retransmits(
         &self,
-        follower: BrokerId,
-        leader: BrokerId,
+        follower: BrokerIndex,
+        leader: BrokerIndex,
         number: u32,
     ) -> bool {
         let connection = self.fetchers.get(&(follower, leader, number));
@@ -304,7 +304,7 @@ impl Network {
     }
 
     /// Whether the connection between a client and a broker waits for a retransmission.
-    pub(crate) fn client_retransmits(&self, broker: BrokerId, client: usize) -> bool {
+    pub(crate) fn client_retransmits(&self, broker: BrokerIndex, client: usize) -> bool {
         let first = self.first_link(client);
         self.awaits_retransmission(ConnectionId(first.0 + u32::from(broker.0)))
     }

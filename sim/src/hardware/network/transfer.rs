@@ -11,7 +11,7 @@ use super::{MessageId, Network, Peer, UNUSED};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Event, Observer, Resource, ResourceUsage};
 use crate::protocol::Acks;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{Body, ConnectionId, Generation};
 use crate::spec::{ClusterSpec, Device, Node};
 
@@ -185,7 +185,13 @@ impl Network {
     }
 
     /// Starts or ends a fault that limits a disk or a card to `limit` bytes per second. Call [`Self::advance`] next.
-    pub(crate) fn degrade(&mut self, broker: BrokerId, device: Device, limit: u64, applies: bool) {
+    pub(crate) fn degrade(
+        &mut self,
+        broker: BrokerIndex,
+        device: Device,
+        limit: u64,
+        applies: bool,
+    ) {
         let Transfers { brokers, flows, .. } = &mut self.transfers;
         let resources = match device {
             Device::Disk => [brokers[broker].disk, None],

@@ -2,7 +2,7 @@
 
 use super::partition::{BrokerList, LeaderRecovery, PartitionState};
 use super::{BrokerEpoch, BrokerTransition, ControllerError, KraftController};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// One partition of an AlterPartition request (KIP-497).
 #[derive(Clone, Copy, Debug)]
@@ -11,7 +11,7 @@ pub struct IsrChange<'a> {
     /// [`super::ControllerRules::alter_partition_version`].
     pub version: u8,
     /// The broker that takes itself for the leader.
-    pub sender: BrokerId,
+    pub sender: BrokerIndex,
     /// Must be the epoch of the sender's current registration.
     pub sender_epoch: BrokerEpoch,
     /// The partition whose ISR is to change.
@@ -30,7 +30,7 @@ pub struct IsrChange<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrMember {
     /// Must be a replica of the partition.
-    pub broker: BrokerId,
+    pub broker: BrokerIndex,
     /// The broker epoch that the leader has seen (KIP-903); `None` skips the check.
     pub epoch: Option<BrokerEpoch>,
 }

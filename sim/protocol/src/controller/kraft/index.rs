@@ -2,7 +2,7 @@
 
 use super::partition::PartitionState;
 use super::partition_set::PartitionSet;
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// Finds the partitions that an event affects without scanning all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -24,17 +24,17 @@ pub(super) struct BrokerPartitions {
 
 impl Index {
     /// Adds a broker. The other methods panic if a broker was not added.
-    pub(crate) fn add_broker(&mut self, broker: BrokerId) {
+    pub(crate) fn add_broker(&mut self, broker: BrokerIndex) {
         let count = self.brokers.len().max(broker.index() + 1);
         self.brokers.resize_with(count, BrokerPartitions::default);
     }
 
     /// Returns the index entry of a broker.
-    pub(crate) fn of(&mut self, broker: BrokerId) -> &mut BrokerPartitions {
+    pub(crate) fn of(&mut self, broker: BrokerIndex) -> &mut BrokerPartitions {
         &mut self.brokers[broker]
     }
 
-    pub(crate) fn leads(&self, broker: BrokerId) -> bool {
+    pub(crate) fn leads(&self, broker: BrokerIndex) -> bool {
         self.brokers[broker].leaderships > 0
     }
 

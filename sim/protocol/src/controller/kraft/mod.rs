@@ -40,7 +40,7 @@ use task::Tasks;
 use topic::Topic;
 pub use topic::{TopicSetting, TopicSettings};
 
-use super::{BrokerId, PartitionIndex, TopicIndex};
+use super::{BrokerIndex, PartitionIndex, TopicIndex};
 use crate::Offset;
 use crate::properties::reassignment::RequestedReplicas;
 use crate::property::{Checked, Property};
@@ -50,10 +50,10 @@ use crate::property::{Checked, Property};
 pub struct KraftController {
     rules: ControllerRules,
     settings: ControllerSettings,
-    /// Indexed by [`BrokerId`]; `None` if the broker is not registered.
+    /// Indexed by [`BrokerIndex`]; `None` if the broker is not registered.
     brokers: Vec<Option<BrokerState>>,
     /// Brokers with a session, ordered by last contact.
-    sessions: Vec<BrokerId>,
+    sessions: Vec<BrokerIndex>,
     /// New broker epochs count the processes of their broker, and so do not record the order of events.
     is_normalised: bool,
     topics: Vec<Topic>,
@@ -81,15 +81,15 @@ struct Partition {
 #[derive(Clone, Copy, Default)]
 struct BrokerTransition {
     /// A broker that is being fenced, shut down or removed. It leaves the ISR and may not lead.
-    leaving: Option<BrokerId>,
+    leaving: Option<BrokerIndex>,
     /// A broker that restarted uncleanly. It leaves the ISR and the ELR, and may not lead.
-    restarted: Option<BrokerId>,
+    restarted: Option<BrokerIndex>,
     /// A broker that is being unfenced. It may lead.
-    arriving: Option<BrokerId>,
+    arriving: Option<BrokerIndex>,
 }
 
 impl BrokerTransition {
-    fn leaving(broker: BrokerId) -> Self {
+    fn leaving(broker: BrokerIndex) -> Self {
         BrokerTransition {
             leaving: Some(broker),
             ..BrokerTransition::default()
@@ -134,7 +134,7 @@ impl KraftController {
     }
 
     /// Returns `None` if the broker is not registered.
-    pub fn broker(&self, broker: BrokerId) -> Option<&BrokerState> {
+    pub fn broker(&self, broker: BrokerIndex) -> Option<&BrokerState> {
         self.brokers.get(broker.index())?.as_ref()
     }
 
@@ -146,7 +146,8 @@ impl KraftController {
 
     /// Checks the properties of a partition's state.
     pub(crate) fn check(&self, state: &PartitionState) -> Checked {
-        let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
+        let is_fenced =
+            |member: &BrokerIndex| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;
         // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
@@ -190,7 +191,7 @@ impl KraftController {
         self.partitions[partition].topic
     }
 
-    fn is_active(&self, broker: BrokerId) -> bool {
+    fn is_active(&self, broker: BrokerIndex) -> bool {
         self.broker(broker).is_some_and(BrokerState::is_active)
     }
 
@@ -254,7 +255,7 @@ impl KraftController {
         self.change_partition(partition, wanted, election, transition);
     }
 
-    fn leave_isrs(&mut self, broker: BrokerId, transition: BrokerTransition) {
+    fn leave_isrs(&mut self, broker: BrokerIndex, transition: BrokerTransition) {
         let mut from = 0;
         while let Some(partition) = self.index.of(broker).in_isr.next(from) {
             self.apply_transition(partition, transition);
@@ -264,7 +265,7 @@ impl KraftController {
 
     /// Like [`KraftController::leave_isrs`], but also visits the partitions that had the broker in their
     /// ELR before.
-    fn leave_isrs_and_elrs(&mut self, broker: BrokerId, transition: BrokerTransition) {
+    fn leave_isrs_and_elrs(&mut self, broker: BrokerIndex, transition: BrokerTransition) {
         let in_elr = self.index.of(broker).in_elr.clone();
         self.leave_isrs(broker, transition);
         for partition in in_elr.iter() {

@@ -2,7 +2,7 @@
 
 use super::partition::{BrokerList, Election, without};
 use super::{BrokerTransition, ControllerError, KraftController};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 impl KraftController {
     /// Starts to move a partition to other replicas. It keeps the old ones until the new ones have
@@ -14,7 +14,7 @@ impl KraftController {
     pub fn reassign(
         &mut self,
         partition: PartitionIndex,
-        replicas: &[BrokerId],
+        replicas: &[BrokerIndex],
     ) -> Result<(), ControllerError> {
         let state = self.partition_or_error(partition)?;
         self.check_assignment(replicas)?;
@@ -92,7 +92,7 @@ impl KraftController {
         self.index.reassigning.iter()
     }
 
-    pub(super) fn check_assignment(&self, replicas: &[BrokerId]) -> Result<(), ControllerError> {
+    pub(super) fn check_assignment(&self, replicas: &[BrokerIndex]) -> Result<(), ControllerError> {
         let mut sorted: BrokerList = replicas.into();
         sorted.sort_unstable();
         sorted.dedup();

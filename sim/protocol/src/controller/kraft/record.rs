@@ -3,7 +3,7 @@
 use super::partition::PartitionState;
 use super::topic::TopicSetting;
 use crate::Offset;
-use crate::controller::{BrokerId, PartitionIndex, TopicIndex};
+use crate::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 
 /// A record of the metadata log. Brokers act on it when they have read up to its offset.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -27,15 +27,15 @@ pub(crate) fn label(records: &mut [MetadataRecord], task: &'static str) {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum MetadataChange {
     /// A process has registered. A new one starts fenced.
-    BrokerRegistered(BrokerId),
+    BrokerRegistered(BrokerIndex),
     /// The broker may no longer lead or join ISRs.
-    BrokerFenced(BrokerId),
+    BrokerFenced(BrokerIndex),
     /// The broker may lead and join ISRs.
-    BrokerUnfenced(BrokerId),
+    BrokerUnfenced(BrokerIndex),
     /// The broker has begun a controlled shutdown.
-    BrokerShuttingDown(BrokerId),
+    BrokerShuttingDown(BrokerIndex),
     /// An operator has removed the broker.
-    BrokerUnregistered(BrokerId),
+    BrokerUnregistered(BrokerIndex),
     /// Its settings and partitions follow in later records.
     TopicCreated(TopicIndex),
     /// Its partitions are deleted too, without records of their own.

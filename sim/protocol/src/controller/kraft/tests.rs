@@ -103,7 +103,7 @@ impl Cluster {
             cluster.restart(broker, false);
             cluster.heartbeat(broker, false, false);
         }
-        let replicas: Vec<BrokerId> = (0..3).map(BrokerId).collect();
+        let replicas: Vec<BrokerIndex> = (0..3).map(BrokerIndex).collect();
         let settings = TopicSettings {
             min_insync_replicas: Some(2),
             ..Default::default()
@@ -123,10 +123,10 @@ impl Cluster {
 
     fn restart(&mut self, broker: u16, was_clean: bool) {
         self.incarnation += 1;
-        let known = self.controller.broker(BrokerId(broker));
+        let known = self.controller.broker(BrokerIndex(broker));
         let previous_epoch = known.filter(|_| was_clean).map(|known| known.epoch);
         let registration = BrokerRegistration {
-            broker: BrokerId(broker),
+            broker: BrokerIndex(broker),
             incarnation: self.incarnation,
             previous_epoch,
         };
@@ -136,7 +136,7 @@ impl Cluster {
     }
 
     fn heartbeat(&mut self, broker: u16, want_fence: bool, want_shut_down: bool) {
-        let broker = BrokerId(broker);
+        let broker = BrokerIndex(broker);
         let Some(epoch) = self.controller.broker(broker).map(|state| state.epoch) else {
             return;
         };
@@ -166,7 +166,7 @@ impl Cluster {
             }
             Op::Restart { broker, was_clean } => self.restart(*broker, *was_clean),
             Op::RegisterAgain(broker) => {
-                let broker = BrokerId(*broker);
+                let broker = BrokerIndex(*broker);
                 let Some(incarnation) = controller.broker(broker).map(|state| state.incarnation)
                 else {
                     return;
@@ -180,7 +180,7 @@ impl Cluster {
                     .register_broker(TimeMs(self.now_ms), &registration)
                     .unwrap();
             }
-            Op::Unregister(broker) => _ = controller.unregister_broker(BrokerId(*broker)),
+            Op::Unregister(broker) => _ = controller.unregister_broker(BrokerIndex(*broker)),
             Op::FailOver => controller.fail_over(TimeMs(self.now_ms)),
             Op::AlterPartition { partition, isr } => {
                 let partition = PartitionIndex(*partition);
@@ -193,7 +193,7 @@ impl Cluster {
                     (0..BROKERS).filter(|broker| isr & (1 << broker) != 0 || *broker == sender.0);
                 let isr: Vec<IsrMember> = members
                     .map(|broker| IsrMember {
-                        broker: BrokerId(broker),
+                        broker: BrokerIndex(broker),
                         epoch: None,
                     })
                     .collect();
@@ -213,7 +213,8 @@ impl Cluster {
                 _ = controller.elect_leader(PartitionIndex(*partition), *election);
             }
             Op::Reassign(partition, replicas) => {
-                let replicas: Vec<BrokerId> = replicas.iter().copied().map(BrokerId).collect();
+                let replicas: Vec<BrokerIndex> =
+                    replicas.iter().copied().map(BrokerIndex).collect();
                 _ = controller.reassign(PartitionIndex(*partition), &replicas);
             }
             Op::Cancel(partition) => {
@@ -239,7 +240,7 @@ impl Cluster {
         let controller = &self.controller;
         let elr_is_on = controller.rules.eligible_leader_replicas;
         for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
-            let is_active = |broker: &BrokerId| controller.is_active(*broker);
+            let is_active = |broker: &BrokerIndex| controller.is_active(*broker);
             let broken = controller
                 .check(controller.partition(at).unwrap())
                 .first_violation();
@@ -281,7 +282,7 @@ impl Cluster {
 
     fn check_index(&self) {
         let mut index = Index::default();
-        index.add_broker(BrokerId(BROKERS - 1));
+        index.add_broker(BrokerIndex(BROKERS - 1));
         for (at, state) in (0..).map(PartitionIndex).zip(self.partitions()) {
             index.update(at, &PartitionState::default(), &state);
         }
@@ -388,7 +389,7 @@ fn leaders_return_after_five_minutes() {
         let partition = PartitionIndex(0);
         assert_ne!(
             cluster.controller.partition(partition).unwrap().leader,
-            Some(BrokerId(0))
+            Some(BrokerIndex(0))
         );
         cluster.apply(&Op::AlterPartition {
             partition: 0,
@@ -401,7 +402,7 @@ fn leaders_return_after_five_minutes() {
         );
         assert_eq!(
             cluster.controller.partition(partition).unwrap().leader,
-            Some(BrokerId(0))
+            Some(BrokerIndex(0))
         );
     }
 }
@@ -416,7 +417,7 @@ fn unclean_elections_follow_a_changed_setting() {
         }
         cluster
             .controller
-            .reassign(PartitionIndex(0), &[0, 3].map(BrokerId))
+            .reassign(PartitionIndex(0), &[0, 3].map(BrokerIndex))
             .unwrap();
         cluster
             .controller
@@ -481,9 +482,9 @@ fn with_partition(
     elr: &[u16],
 ) -> KraftController {
     let [replicas, isr, elr] =
-        [&[0, 1, 2], isr, elr].map(|ids| ids.iter().copied().map(BrokerId).collect());
+        [&[0, 1, 2], isr, elr].map(|ids| ids.iter().copied().map(BrokerIndex).collect());
     let state = PartitionState {
-        leader: leader.map(BrokerId),
+        leader: leader.map(BrokerIndex),
         replicas,
         isr,
         elr,
@@ -502,9 +503,9 @@ fn with_partition(
             shutdown_offset: None,
             registered_at: 0,
         }));
-        controller.index.add_broker(BrokerId(id));
+        controller.index.add_broker(BrokerIndex(id));
     }
-    controller.sessions.extend([0, 1].map(BrokerId));
+    controller.sessions.extend([0, 1].map(BrokerIndex));
     let (topic, index) = (TopicIndex(0), PartitionIndex(0));
     controller.topics.push(Topic {
         partitions: vec![index],
@@ -562,7 +563,7 @@ fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
         let state = controller.partition(PartitionIndex(0)).unwrap();
         assert_eq!(
             (state.leader, state.isr.len()),
-            (Some(BrokerId(0)), members)
+            (Some(BrokerIndex(0)), members)
         );
         assert_eq!((state.leader_epoch, state.partition_epoch), (epoch, epoch));
     }
@@ -573,13 +574,13 @@ fn one_run_of_a_task_elects_at_most_1000_leaders() {
     let mut controller = with_partition(ControllerRules::of(4, 1).unwrap(), Some(1), &[0, 1], &[]);
     controller
         .create_topic(
-            &[&[1, 0].map(BrokerId)[..]; 1_000],
+            &[&[1, 0].map(BrokerIndex)[..]; 1_000],
             TopicSettings::default(),
         )
         .unwrap();
     for partition in 1..=1_000 {
         controller
-            .reassign(PartitionIndex(partition), &[0, 1].map(BrokerId))
+            .reassign(PartitionIndex(partition), &[0, 1].map(BrokerIndex))
             .unwrap();
     }
     controller.take_records();
@@ -598,7 +599,7 @@ fn one_run_of_a_task_elects_at_most_1000_leaders() {
 fn a_deleted_topic_is_no_longer_reassigned() {
     let mut controller = Cluster::new(ControllerRules::of(4, 1).unwrap()).controller;
     controller
-        .reassign(PartitionIndex(0), &[BrokerId(3)])
+        .reassign(PartitionIndex(0), &[BrokerIndex(3)])
         .unwrap();
     assert_eq!(controller.reassigning().count(), 1);
     controller.delete_topic(TopicIndex(0)).unwrap();
@@ -628,7 +629,7 @@ fn from_4_1_on_an_unclean_election_ignores_an_unknown_last_leader() {
 
 #[test]
 fn a_cancelled_reassignment_leaves_the_added_replica_in_the_elr_unless_that_is_fixed() {
-    for (stays_eligible, elr) in [(true, &[BrokerId(3)][..]), (false, &[])] {
+    for (stays_eligible, elr) in [(true, &[BrokerIndex(3)][..]), (false, &[])] {
         let mut cluster = Cluster::new(ControllerRules {
             removed_replicas_stay_eligible: stays_eligible,
             ..ControllerRules::of(4, 2).unwrap()
@@ -644,22 +645,22 @@ fn a_cancelled_reassignment_leaves_the_added_replica_in_the_elr_unless_that_is_f
             cluster.apply(&op);
         }
         let state = cluster.controller.partition(PartitionIndex(0)).unwrap();
-        assert_eq!(state.replicas[..], [0, 1, 2].map(BrokerId));
+        assert_eq!(state.replicas[..], [0, 1, 2].map(BrokerIndex));
         assert_eq!(state.elr[..], *elr);
     }
 }
 
 #[test]
 fn a_removed_replica_is_elected_as_the_last_known_leader_unless_that_is_fixed() {
-    for (stays_eligible, leader) in [(true, Some(BrokerId(1))), (false, Some(BrokerId(0)))] {
+    for (stays_eligible, leader) in [(true, Some(BrokerIndex(1))), (false, Some(BrokerIndex(0)))] {
         let rules = ControllerRules {
             removed_replicas_stay_eligible: stays_eligible,
             ..ControllerRules::of(4, 4).unwrap()
         };
         let mut controller = with_partition(rules, None, &[], &[]);
         let state = &mut controller.partitions[0].state;
-        state.last_known_leader = LastKnownLeader::Broker(BrokerId(1));
-        state.replicas.retain(|replica| *replica != BrokerId(1));
+        state.last_known_leader = LastKnownLeader::Broker(BrokerIndex(1));
+        state.replicas.retain(|replica| *replica != BrokerIndex(1));
         controller
             .elect_leader(PartitionIndex(0), ManualElection::Unclean)
             .unwrap();

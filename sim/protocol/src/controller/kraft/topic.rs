@@ -1,7 +1,7 @@
 //! Topics and their settings (`ReplicationControlManager`, `ConfigurationControlManager`).
 
 use super::{ControllerError, KraftController, MetadataChange, Partition, PartitionState};
-use crate::controller::{BrokerId, PartitionIndex, TopicIndex};
+use crate::controller::{BrokerIndex, PartitionIndex, TopicIndex};
 
 /// The topic settings that the controller uses. `None` selects the cluster default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -47,7 +47,7 @@ impl KraftController {
     /// If there is no assignment, or one is invalid, has no active broker or differs in length.
     pub fn create_topic(
         &mut self,
-        assignments: &[&[BrokerId]],
+        assignments: &[&[BrokerIndex]],
         settings: TopicSettings,
     ) -> Result<TopicIndex, ControllerError> {
         let Some(first) = assignments.first() else {
@@ -77,7 +77,7 @@ impl KraftController {
         &mut self,
         topic: TopicIndex,
         count: usize,
-        assignments: &[&[BrokerId]],
+        assignments: &[&[BrokerIndex]],
     ) -> Result<(), ControllerError> {
         let existing = self.partitions_of(topic);
         if existing.is_empty() {
@@ -185,10 +185,10 @@ impl KraftController {
 
     fn new_partitions(
         &self,
-        assignments: &[&[BrokerId]],
+        assignments: &[&[BrokerIndex]],
         replication_factor: usize,
     ) -> Result<Vec<PartitionState>, ControllerError> {
-        let new_partition = |replicas: &&[BrokerId]| {
+        let new_partition = |replicas: &&[BrokerIndex]| {
             self.check_assignment(replicas)?;
             let state = PartitionState {
                 replicas: (*replicas).into(),

@@ -7,7 +7,7 @@ use crate::TimeMs;
 use crate::controller::kraft::{
     BrokerList, ControllerError, LeaderRecovery, ManualElection, MetadataChange,
 };
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// `leader.imbalance.per.broker.percentage`.
 const IMBALANCE_PERCENT: usize = 10;
@@ -21,7 +21,7 @@ impl ZooKeeperController {
     pub(super) fn write(
         &mut self,
         partition: PartitionIndex,
-        leader: Option<BrokerId>,
+        leader: Option<BrokerIndex>,
         isr: BrokerList,
         recovery: LeaderRecovery,
     ) {
@@ -43,7 +43,7 @@ impl ZooKeeperController {
     }
 
     /// Writes the leader and the ISR to ZooKeeper in a new leader epoch, without informing brokers.
-    fn store(&mut self, partition: PartitionIndex, leader: Option<BrokerId>, isr: BrokerList) {
+    fn store(&mut self, partition: PartitionIndex, leader: Option<BrokerIndex>, isr: BrokerList) {
         let state = &mut self.partitions[partition].state;
         state.leader = leader;
         state.isr = isr;
@@ -62,7 +62,7 @@ impl ZooKeeperController {
     /// replica. Returns whether there was one.
     pub(super) fn elect(&mut self, partition: PartitionIndex, allows_unclean: bool) -> bool {
         let state = &self.partitions[partition].state;
-        let is_live = |broker: &&BrokerId| self.is_live(**broker);
+        let is_live = |broker: &&BrokerIndex| self.is_live(**broker);
         let isr: BrokerList = state.isr.iter().filter(is_live).copied().collect();
         let clean = state
             .replicas
@@ -120,7 +120,7 @@ impl ZooKeeperController {
         if is_elected { Ok(()) } else { Err(failure) }
     }
 
-    pub(super) fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerId) {
+    pub(super) fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerIndex) {
         // The controller rereads the broker's partitions from ZooKeeper, which refreshes its cache.
         let Partition {
             state, cached_isr, ..
@@ -134,7 +134,7 @@ impl ZooKeeperController {
 
     /// As [`Self::leave_isr`], but the brokers ignore the change, because the controller was
     /// replaced.
-    pub(super) fn leave_isr_unnoticed(&mut self, partition: PartitionIndex, broker: BrokerId) {
+    pub(super) fn leave_isr_unnoticed(&mut self, partition: PartitionIndex, broker: BrokerIndex) {
         if let Some((leader, isr)) = self.without(partition, broker) {
             self.store(partition, leader, isr);
         }
@@ -144,8 +144,8 @@ impl ZooKeeperController {
     fn without(
         &self,
         partition: PartitionIndex,
-        broker: BrokerId,
-    ) -> Option<(Option<BrokerId>, BrokerList)> {
+        broker: BrokerIndex,
+    ) -> Option<(Option<BrokerIndex>, BrokerList)> {
         let Partition {
             state,
             allows_unclean,
@@ -162,7 +162,7 @@ impl ZooKeeperController {
     }
 
     /// Takes the leadership or the ISR membership from a stopping broker, if possible.
-    pub(super) fn move_away(&mut self, partition: PartitionIndex, broker: BrokerId) {
+    pub(super) fn move_away(&mut self, partition: PartitionIndex, broker: BrokerIndex) {
         let state = &self.partitions[partition].state;
         if state.leader != Some(broker) {
             return self.leave_isr(partition, broker);
@@ -185,7 +185,7 @@ impl ZooKeeperController {
 
     /// Makes a member of the ISR the preferred leader and elects it, even if it leads already.
     /// Returns whether it was elected.
-    pub(crate) fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
+    pub(crate) fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerIndex) -> bool {
         let live = self.is_live(leader);
         let state = &mut self.partitions[partition].state;
         let may_lead = live && state.isr.contains(&leader);
@@ -200,7 +200,7 @@ impl ZooKeeperController {
     /// Runs preferred elections for each broker whose imbalance is above [`IMBALANCE_PERCENT`]. The
     /// imbalance is the share of its preferred partitions that it does not lead.
     pub(super) fn balance_leaders(&mut self, now_ms: TimeMs) {
-        for broker in (0..self.brokers.len() as u16).map(BrokerId) {
+        for broker in (0..self.brokers.len() as u16).map(BrokerIndex) {
             let preferred = self.partitions.iter().map(|partition| &partition.state);
             let preferred = preferred.filter(|state| state.replicas.first() == Some(&broker));
             let count = preferred.clone().count();

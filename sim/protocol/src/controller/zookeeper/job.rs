@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::ZooKeeperController;
 use crate::TimeMs;
 use crate::controller::kraft::label;
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::time::SimDuration;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,13 +16,13 @@ pub(super) enum Task {
     /// count as offline. So a broker's start does not replace a leader that a reassignment removed.
     Elect { after_failure: bool },
     /// Removes a dead broker from the ISRs. Partitions that it still leads become leaderless.
-    Remove(BrokerId),
+    Remove(BrokerIndex),
     /// Moves a stopping broker's leaderships, and removes it from the ISRs.
-    ShutDown(BrokerId),
+    ShutDown(BrokerIndex),
     /// Moves only the leaderships. From 1.1 on this is the first batch of a shutdown.
-    Resign(BrokerId),
+    Resign(BrokerIndex),
     /// Returns the leaderships of a preferred leader.
-    Prefer(BrokerId),
+    Prefer(BrokerIndex),
 }
 
 /// A task for some partitions. Its changes take effect together, when its time has passed.

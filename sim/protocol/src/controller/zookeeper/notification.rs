@@ -6,7 +6,7 @@
 use super::ZooKeeperController;
 use crate::TimeMs;
 use crate::controller::kraft::BrokerList;
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// How often a broker checks whether to notify the controller.
 pub(super) const CHECK_PERIOD_MS: TimeMs = TimeMs(2_500);
@@ -46,7 +46,7 @@ impl ZooKeeperController {
     pub(crate) fn record_isr_write(
         &mut self,
         now_ms: TimeMs,
-        leader: BrokerId,
+        leader: BrokerIndex,
         partition: PartitionIndex,
         old: BrokerList,
     ) {

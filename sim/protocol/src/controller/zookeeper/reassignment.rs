@@ -3,7 +3,7 @@
 use super::{Partition, ZooKeeperController};
 use crate::TimeMs;
 use crate::controller::kraft::{ControllerError, contains_all, without};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// The time from removing replicas from the assignment until removing them from the ISR. It covers
 /// two writes to ZooKeeper.
@@ -23,7 +23,7 @@ impl ZooKeeperController {
     pub(crate) fn reassign(
         &mut self,
         partition: PartitionIndex,
-        replicas: &[BrokerId],
+        replicas: &[BrokerIndex],
     ) -> Result<(), ControllerError> {
         self.finish_removals();
         let current = self
@@ -33,7 +33,7 @@ impl ZooKeeperController {
             return Err(ControllerError::ReassignmentInProgress);
         }
         let original = without(&current.replicas, &current.adding);
-        let is_valid = |replica: &BrokerId| {
+        let is_valid = |replica: &BrokerIndex| {
             self.is_live(*replica)
                 || self.rules.assigns_dead_brokers
                 || (self.rules.replaces_reassignments && original.contains(replica))
@@ -73,7 +73,7 @@ impl ZooKeeperController {
     fn set_target(
         &mut self,
         partition: PartitionIndex,
-        target: &[BrokerId],
+        target: &[BrokerIndex],
     ) -> Result<(), ControllerError> {
         let state = &mut self.partitions[partition].state;
         let original = without(&state.replicas, &state.adding);
@@ -153,7 +153,7 @@ impl ZooKeeperController {
             return due_ms <= now_ms;
         }
         let (replicas, isr) = (without(&state.replicas, &state.removing), state.isr.clone());
-        let may_lead = |broker: &&BrokerId| {
+        let may_lead = |broker: &&BrokerIndex| {
             replicas.contains(broker) && isr.contains(broker) && self.is_live(**broker)
         };
         let leader = state.leader.iter().chain(&replicas).find(may_lead).copied();

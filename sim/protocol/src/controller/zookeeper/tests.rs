@@ -8,7 +8,7 @@ use crate::controller::kraft::{IsrMember, LeaderRecovery};
 const FIRST: PartitionIndex = PartitionIndex(0);
 
 fn ids(brokers: &[u16]) -> BrokerList {
-    brokers.iter().copied().map(BrokerId).collect()
+    brokers.iter().copied().map(BrokerIndex).collect()
 }
 
 /// A controller of this version with three brokers and a partition on all of them. Ticks begin at 0.
@@ -34,7 +34,7 @@ fn register(
     incarnation: u32,
 ) -> Result<BrokerEpoch, ControllerError> {
     let registration = BrokerRegistration {
-        broker: BrokerId(broker),
+        broker: BrokerIndex(broker),
         incarnation,
         previous_epoch: None,
     };
@@ -49,7 +49,7 @@ fn ping(
 ) -> Result<HeartbeatResponse, ControllerError> {
     let epoch = controller.brokers[usize::from(broker)].epoch;
     let heartbeat = BrokerHeartbeat {
-        broker: BrokerId(broker),
+        broker: BrokerIndex(broker),
         epoch,
         metadata_offset: UNKNOWN_OFFSET,
         want_fence: false,
@@ -77,13 +77,13 @@ fn alter(
     let isr: Vec<IsrMember> = isr
         .iter()
         .map(|&broker| IsrMember {
-            broker: BrokerId(broker),
+            broker: BrokerIndex(broker),
             epoch: None,
         })
         .collect();
     let change = IsrChange {
         version: controller.rules.alter_partition_version.unwrap_or(0),
-        sender: BrokerId(leader),
+        sender: BrokerIndex(leader),
         sender_epoch: controller.brokers[usize::from(leader)].epoch,
         partition: FIRST,
         leader_epoch,
@@ -124,7 +124,7 @@ fn a_restart_during_a_controller_pause_counts_as_a_failure_from_2_2_on() {
         }
         controller.run_tasks(TimeMs(11_000));
         assert_eq!(&state(&controller), expected, "{version:?}");
-        assert!(controller.is_live(BrokerId(0)));
+        assert!(controller.is_live(BrokerIndex(0)));
     }
 }
 
@@ -140,7 +140,7 @@ fn a_session_ends_at_the_first_tick_after_its_timeout() {
         ping(&mut controller, 9_000, 0, false),
         Err(ControllerError::StaleBrokerEpoch)
     );
-    assert!(!ZooKeeper(controller).sends_metadata_to(BrokerId(0)));
+    assert!(!ZooKeeper(controller).sends_metadata_to(BrokerIndex(0)));
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn the_controller_validates_isr_changes_from_2_7_on() {
         Err(ControllerError::InvalidUpdateVersion),
         "KAFKA-14144"
     );
-    controller.prefer_leader(FIRST, BrokerId(0));
+    controller.prefer_leader(FIRST, BrokerIndex(0));
     assert_eq!(
         alter(&mut controller, 0, (0, 2), &[0]),
         Err(ControllerError::FencedLeaderEpoch)
@@ -285,7 +285,7 @@ fn a_controlled_shutdown_moves_leaders_first() {
         );
         controller.run_tasks(TimeMs(1_000));
         assert_eq!(
-            (state(&controller).2, controller.is_live(BrokerId(0))),
+            (state(&controller).2, controller.is_live(BrokerIndex(0))),
             (1, false)
         );
     }
@@ -305,7 +305,7 @@ fn a_broker_that_cannot_hand_over_stops_after_three_attempts() {
         .map(stops)
         .position(|stops| stops);
     assert_eq!(first, Some(15));
-    let announced = MetadataChange::BrokerShuttingDown(BrokerId(0));
+    let announced = MetadataChange::BrokerShuttingDown(BrokerIndex(0));
     assert_eq!(
         controller
             .take_records()
@@ -326,7 +326,7 @@ fn leaderships_return_to_the_preferred_replicas() {
     assert_eq!(state(&controller).0, Some(1));
     pass(&mut controller, (300_000, 300_000), &[0, 1, 2]);
     assert_eq!(state(&controller), (Some(0), vec![1, 2, 0], 2, 3));
-    let expected: BrokerList = smallvec![BrokerId(0), BrokerId(1), BrokerId(2)];
+    let expected: BrokerList = smallvec![BrokerIndex(0), BrokerIndex(1), BrokerIndex(2)];
     assert_eq!(controller.partition(FIRST).unwrap().replicas, expected);
 }
 
@@ -399,13 +399,13 @@ fn version_3_of_alter_partition_checks_broker_epochs() {
     ] {
         let change = IsrChange {
             version,
-            sender: BrokerId(0),
+            sender: BrokerIndex(0),
             sender_epoch: 1,
             partition: FIRST,
             leader_epoch: 0,
             partition_epoch: 0,
             isr: &[IsrMember {
-                broker: BrokerId(0),
+                broker: BrokerIndex(0),
                 epoch,
             }],
             recovery: LeaderRecovery::Recovered,
@@ -436,7 +436,7 @@ fn a_broken_isr_is_reported() {
 #[test]
 fn leaders_are_balanced_after_an_interval_or_five_seconds_after_a_failover() {
     let mut controller = controller((2, 6), false);
-    controller.partitions[0].state.leader = Some(BrokerId(1));
+    controller.partitions[0].state.leader = Some(BrokerIndex(1));
     controller.balance_ms = None;
     pass(&mut controller, (0, 2_000), &[0, 1, 2]);
     controller.fail_over(TimeMs(2_000));
@@ -451,7 +451,7 @@ fn leaderships_return_only_above_ten_percent_imbalance() {
     for (partitions, leader) in [(9, 0), (10, 1)] {
         let mut controller = controller((2, 6), false);
         (1..partitions).for_each(|_| controller.create_partition(&ids(&[0, 1]), false));
-        controller.partitions[0].state.leader = Some(BrokerId(1));
+        controller.partitions[0].state.leader = Some(BrokerIndex(1));
         controller.balance_leaders(TimeMs(0));
         assert_eq!(state(&controller).0, Some(leader), "1 of {partitions}");
     }
@@ -462,7 +462,7 @@ fn an_isr_write_is_reported_at_the_first_check_after_five_quiet_seconds() {
     let mut controller = controller((2, 6), false);
     // The broker checks every 2.5 s from its start.
     register(&mut controller, 100, 0, 0).unwrap();
-    controller.record_isr_write(TimeMs(1_000), BrokerId(0), FIRST, ids(&[0]));
+    controller.record_isr_write(TimeMs(1_000), BrokerIndex(0), FIRST, ids(&[0]));
     for (now_ms, is_stale) in [(7_599, true), (7_600, false)] {
         controller.receive_notifications(TimeMs(now_ms));
         assert_eq!(controller.partitions[0].cached_isr.is_some(), is_stale);

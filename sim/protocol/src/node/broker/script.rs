@@ -3,7 +3,7 @@
 //! A *scripted* fault forces one protocol step, such as an ISR check, at a chosen time.
 
 use super::Broker;
-use crate::controller::BrokerId;
+use crate::controller::BrokerIndex;
 use crate::node::{Context, NodeEvent, ReplicaIndex};
 use crate::{FollowerState, LogOffsets, ReplicaSlot, TimeMs};
 
@@ -61,7 +61,7 @@ impl Broker {
     /// The partitions that it leads and that `follower` follows.
     fn followed_by(
         &mut self,
-        follower: BrokerId,
+        follower: BrokerIndex,
         cx: &Context<'_>,
     ) -> Vec<(ReplicaIndex, ReplicaSlot)> {
         let followed = self.indices().filter_map(|index| {
@@ -85,7 +85,7 @@ impl Broker {
     }
 
     /// Makes a follower's lag time run out, and checks the ISRs.
-    pub fn time_out(&mut self, follower: BrokerId, cx: &mut Context<'_>) -> bool {
+    pub fn time_out(&mut self, follower: BrokerIndex, cx: &mut Context<'_>) -> bool {
         let followed = self.followed_by(follower, cx);
         for &(index, slot) in &followed {
             let state = &mut self.replicas[index].state;

@@ -6,7 +6,7 @@ use super::{ClientContext, Partition};
 use crate::engine::SimTime;
 use crate::event::reader::SharePartitionEvent;
 use crate::protocol::Offset;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::BrokerIndex;
 use crate::protocol::node::{ShareRecords, ShareResponse};
 use crate::protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
 use crate::spec::is_every_nth;
@@ -22,7 +22,7 @@ impl Partition {
     /// or if the broker is not the newest leader.
     pub(crate) fn readable(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         cx: &mut ClientContext<'_>,
     ) -> Option<Range<Offset>> {
         if self.find_leader(cx) != Some(broker) || !self.leader.can_acquire() {
@@ -108,7 +108,7 @@ impl Partition {
     /// Releases the records of a member whose connection to a broker has closed.
     pub(crate) fn release(
         &mut self,
-        broker: BrokerId,
+        broker: BrokerIndex,
         member: MemberId,
         cx: &mut ClientContext<'_>,
     ) {

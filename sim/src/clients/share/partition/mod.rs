@@ -16,7 +16,7 @@ use crate::event::Event;
 use crate::event::reader::{ReaderPartition, SharePartitionEvent, ShareView};
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
 use crate::protocol::client::OffsetReset;
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerIndex, PartitionIndex};
 use crate::protocol::node::{Generation, Replica};
 use crate::protocol::profile::Defect;
 use crate::protocol::share::{
@@ -86,7 +86,7 @@ pub(super) struct Partition {
     leader: SharePartition,
     leader_epoch: i32,
     /// The process that leads the partition.
-    led_by: (BrokerId, Generation),
+    led_by: (BrokerIndex, Generation),
     /// The state that the share coordinator has stored.
     persisted: ShareState,
     /// The log of the last leader that the group reached.
@@ -227,7 +227,7 @@ impl Partition {
     }
 
     /// Moves to the newest leader and its log. Returns its broker, unless it no longer leads.
-    pub(super) fn find_leader(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerId> {
+    pub(super) fn find_leader(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
         let (host, last) = cx.view().latest_leader(self.index);
         let broker = &cx.brokers[host.broker.index()];
         let replica = broker.replica(host.replica);
@@ -246,7 +246,7 @@ impl Partition {
     /// A new process reads the persisted state.
     fn set_leader(
         &mut self,
-        process: (BrokerId, Generation),
+        process: (BrokerIndex, Generation),
         leader: &Replica,
         high_watermark: Offset,
         cx: &mut ClientContext<'_>,
@@ -335,16 +335,16 @@ impl Partition {
 
     /// Whether the group coordinator gets a response from the leader. The coordinator has no fixed
     /// broker, so any other broker that reaches the leader can be it.
-    fn coordinator_reaches(leader: BrokerId, cx: &ClientContext<'_>) -> bool {
+    fn coordinator_reaches(leader: BrokerIndex, cx: &ClientContext<'_>) -> bool {
         let mut others = (0..cx.brokers.len() as u16)
-            .map(BrokerId)
+            .map(BrokerIndex)
             .filter(|&it| it != leader);
         cx.brokers.len() == 1 || others.any(|it| !cx.environment.network.cannot_fetch(it, leader))
     }
 
     /// Takes the next step, or postpones it until the leader responds. Returns the broker that
     /// retries its waiting fetches now.
-    pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerId> {
+    pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
         let leader = self
             .find_leader(cx)
             .filter(|&it| !cx.environment.machines[it].is_paused());
